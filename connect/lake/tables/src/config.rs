@@ -145,6 +145,7 @@ const TABLE_KEYS: &[Key] = &[
     MODE,
     rows::TYPES,
     rows::RENAMES,
+    rows::LOWERCASE,
     REVIEWED,
     TAKEOVER,
     REPLAY,
@@ -277,7 +278,12 @@ impl Config {
 
     pub fn at(settings: &Settings, home: Home) -> Result<Self, Problem> {
         let (topic, dialect) = (settings.list(&TOPICS).concat(), dialect(settings));
-        let terms = partitions::parse(settings.text(&PARTITION_BY), dialect);
+        let rules = ColumnRules::new(settings)?;
+        let mut terms = partitions::parse(settings.text(&PARTITION_BY), dialect);
+        for term in terms.iter_mut().flatten() {
+            term.column = rules.spell(&term.column);
+        }
+
         Ok(Self {
             name: given(settings, &NAME).unwrap_or_else(|| topic.clone()),
             topic,
@@ -289,7 +295,7 @@ impl Config {
             source: given(settings, &SOURCE).map(|url| (url, given(settings, &SOURCE_CREDENTIALS))),
             may_be_moved: false,
             terms: terms.map_err(|invalid| Problem::error(PARTITION_BY.name, invalid.to_string()))?,
-            evolution: Evolution { rules: Arc::new(ColumnRules::new(settings)?), ..Evolution::default() },
+            evolution: Evolution { rules: Arc::new(rules), ..Evolution::default() },
             has_changes: settings.choice(&MODE) == "changes",
             upserts: match settings.choice(&MODE) {
                 "auto" if dialect != Dialect::Hudi => None,

@@ -191,8 +191,9 @@ fn iceberg_name(name: &str, source_id: i32, schema: &Schema) -> String {
 
 /// The layout for a format without transforms. It avoids the names of the derived columns, which Iceberg refuses.
 pub fn plain_spec(terms: &[Term], schema: &SchemaRef, dialect: Dialect) -> Result<PartitionSpec> {
-    let is_derived =
-        |name: &str| terms.iter().any(|term| term.derived_type().is_some() && name == term.name());
+    let is_derived = |name: &str| {
+        terms.iter().any(|term| term.derived_type().is_some() && name.eq_ignore_ascii_case(&term.name()))
+    };
     let sources = schema.as_struct().fields().iter().filter(|field| !is_derived(&field.name)).cloned();
     Ok(bind(terms, schema, dialect)?.bind(Schema::builder().with_fields(sources).build()?)?)
 }

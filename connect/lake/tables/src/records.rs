@@ -55,7 +55,6 @@ pub struct KafkaColumns {
     offsets: Int64Array,
     micros: Int64Array,
     keys: BinaryArray,
-    values: BinaryArray,
 }
 
 fn column(batch: &RecordBatch, name: &str, kind: &DataType) -> Result<ArrayRef> {
@@ -63,6 +62,11 @@ fn column(batch: &RecordBatch, name: &str, kind: &DataType) -> Result<ArrayRef> 
         Some(column) => arrow_cast::cast(column, kind)?,
         None => new_null_array(kind, batch.num_rows()),
     })
+}
+
+/// Only for rows of the errors table. In any other table, that name belongs to the user.
+pub fn rejected_values(batch: &RecordBatch) -> Result<BinaryArray> {
+    Ok(column(batch, VALUE, &DataType::Binary)?.as_binary().clone())
 }
 
 impl KafkaColumns {
@@ -74,7 +78,6 @@ impl KafkaColumns {
             offsets: column(batch, OFFSET, &DataType::Int64)?.as_primitive().clone(),
             micros: arrow_cast::cast(&times, &DataType::Int64)?.as_primitive().clone(),
             keys: column(batch, KEY, &DataType::Binary)?.as_binary().clone(),
-            values: column(batch, VALUE, &DataType::Binary)?.as_binary().clone(),
         })
     }
 
@@ -91,11 +94,6 @@ impl KafkaColumns {
 
     pub fn key(&self, row: usize) -> Option<&[u8]> {
         self.keys.is_valid(row).then(|| self.keys.value(row))
-    }
-
-    /// Only for bad records.
-    pub fn value(&self, row: usize) -> &[u8] {
-        self.values.value(row)
     }
 
     /// `None` for a row that another program has added.
@@ -128,9 +126,10 @@ async fn read(
 
     while let Some(batch) = input.next().await? {
         let columns = KafkaColumns::of_file(&batch, file)?;
+        let values = rejected_values(&batch)?;
         for row in 0..batch.num_rows() {
             if let Some(record) = columns.identity(row) {
-                visit(record, columns.value(row));
+                visit(record, values.value(row));
             }
         }
     }
@@ -190,6 +189,7 @@ impl Records {
     /// Leaves out the bad records that `errors` has. They come a second time after a rollback of the main table.
     pub async fn without_known(&mut self, errors: &dyn Format, batch: &RecordBatch) -> Result<RecordBatch> {
         let columns = KafkaColumns::new(batch)?;
+        let values = rejected_values(batch)?;
         let mut spans = Spans::new();
         let mut rows = HashMap::new();
         for row in 0..batch.num_rows() {
@@ -205,7 +205,7 @@ impl Records {
             &spans,
             |path| is_of_identity(path) || path == [VALUE],
             |record, value| {
-                if let Some(row) = rows.get(&record.digest()).filter(|row| columns.value(**row) == value) {
+                if let Some(row) = rows.get(&record.digest()).filter(|row| values.value(**row) == value) {
                     is_new[*row] = false;
                 }
             },

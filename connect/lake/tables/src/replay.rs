@@ -10,7 +10,7 @@ use crate::{
     error::Failure,
     files::Input,
     keys::{Digest, digest},
-    records::{Identity, KafkaColumns, Spans, is_of_identity, widen},
+    records::{Identity, KafkaColumns, Spans, is_of_identity, rejected_values, widen},
     table::{Table, random},
     topic::Log,
     writer::Writer,
@@ -174,6 +174,7 @@ impl Replay {
             self.input = Some(input);
 
             let columns = KafkaColumns::new(&batch)?;
+            let values = rejected_values(&batch)?;
             let row_bytes = size_of::<BadRecord>() + batch.get_array_memory_size() / batch.num_rows().max(1);
             for row in 0..batch.num_rows() {
                 let is_deleted =
@@ -181,14 +182,14 @@ impl Replay {
                 self.position += 1;
 
                 // An empty value also stands for a tombstone, and for what a converter had decoded.
-                let is_wanted = wants_empty || !columns.value(row).is_empty();
+                let is_wanted = wants_empty || !values.value(row).is_empty();
                 if let Some(record) = columns.identity(row).filter(|_| !is_deleted && is_wanted) {
                     bytes += row_bytes;
                     records.push(BadRecord {
                         stamp: record.stamp,
                         offset: record.offset,
                         key: record.key.map(Bytes::copy_from_slice),
-                        value: Bytes::copy_from_slice(columns.value(row)),
+                        value: Bytes::copy_from_slice(values.value(row)),
                         headers: headers(&batch, row).unwrap_or_default(),
                     });
                 }

@@ -420,6 +420,10 @@ impl SinkTask for TableTask {
         Ok(consumed.keys().filter(|_| stored.topic_id == read.topic_id).filter_map(offset).collect())
     }
 
+    fn deletes_rows(&self) -> bool {
+        self.writer.as_ref().map_or(self.config.upserts == Some(true), |writer| writer.progress.upserts)
+    }
+
     fn wants_commit(&self) -> bool {
         self.has_news
     }

@@ -206,8 +206,7 @@ impl Unchanged {
                         insert(&mut rest, path, value.clone());
                     }
                 }
-                let renamed =
-                    || donors.columns.iter().position(|one| one.aliases.iter().any(|alias| alias == name));
+                let renamed = || donors.columns.iter().position(|one| one.has_name(name));
                 if let Some(at) = schema.index_of(name).ok().or_else(renamed) {
                     picks.entry(at).or_insert_with(|| (0..rows).map(|row| (0, row)).collect())[row] = place;
                 }

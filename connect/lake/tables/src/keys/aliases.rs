@@ -125,7 +125,15 @@ impl Keys {
 
         let json_of = |field: &str| {
             let exact = self.forms.value(&key, field).or_else(|| self.forms.value(&rest, &escape(field)));
-            let in_column = || json_of_cell(batch.column_by_name(column_of(field, &rest))?, row);
+            let in_column = || {
+                let name = column_of(field, &rest);
+                let at = batch
+                    .schema_ref()
+                    .fields()
+                    .iter()
+                    .position(|one| one.name().eq_ignore_ascii_case(name))?;
+                json_of_cell(batch.column(at), row)
+            };
             exact.map(Datum::to_string).or_else(in_column)
         };
 

@@ -8,7 +8,7 @@ use super::{
     column::{self, Column, Notes, untyped},
     growth::Growth,
     memo::FormerMeaning,
-    rules::{FixedType, RENAMES, TYPES},
+    rules::{FixedType, LOWERCASE, RENAMES, TYPES},
 };
 use klamm_connect_columns::{Cells, Primitive, Shape, Slot};
 use klamm_connect_core::evolution::{ColumnType, Role};
@@ -178,7 +178,7 @@ impl Growth {
         let column = &mut parent.children_mut()[at];
         let mut identity = column::identity(column);
         if self.may_rename(column, may_rewrite) {
-            identity.rename(name);
+            identity.rename(&self.rules.spell(name));
             self.is_altered = true;
         } else {
             identity.add_alias(name);
@@ -209,6 +209,21 @@ impl Growth {
                         .push(format!("{} cannot rename `{former}`, because `{new}` exists", RENAMES.name));
                 }
                 _ => {}
+            }
+        }
+
+        for at in 0..column.children().len() {
+            let child = &column.children()[at];
+            let name = rules.spell(&child.name);
+            if name == child.name {
+                continue;
+            }
+
+            if self.may_rename(child, self.is_rewritable) && !child.notes.is_reserved {
+                self.rename(column, at, &name, self.is_rewritable);
+            } else {
+                obstacles
+                    .push(format!("{} cannot rename `{}` in this table", LOWERCASE.name, child.notes.path));
             }
         }
 

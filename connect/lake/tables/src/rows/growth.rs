@@ -119,7 +119,7 @@ impl Growth {
         }
 
         self.columns += 1;
-        Ok(Some(column::add_child(parent, untyped(&name))))
+        Ok(Some(column::add_child(parent, untyped(&self.rules.spell(&name)))))
     }
 
     /// Removes the field that [`Growth::locate`] has added after the first `known`, if it has got no type.

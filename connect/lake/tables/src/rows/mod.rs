@@ -31,7 +31,7 @@ pub use fill::{NAMES, escape};
 pub use memo::{MEMO_PROPERTY, Memo};
 pub use migration::{Conversion, Migration};
 pub use misfits::{MISFITS_OF_COLUMNS, Misfits, ROUNDED};
-pub use rules::{ColumnRules, FixedType, RENAMES, TYPES};
+pub use rules::{ColumnRules, FixedType, LOWERCASE, RENAMES, TYPES};
 pub use schemas::Background;
 
 pub const PARTITION: &str = "_kafka_partition";

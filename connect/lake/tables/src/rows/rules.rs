@@ -14,6 +14,12 @@ pub const RENAMES: Key = Key::optional(
     Type::String,
     "Renamed fields, such as `qty:quantity`. The column gets the new name, and takes the values of both.",
 );
+pub const LOWERCASE: Key = Key::new(
+    "table.column.lowercase",
+    Type::Boolean,
+    "false",
+    "Gives all columns lowercase names, as Athena needs them in S3 Tables. Existing columns are renamed.",
+);
 
 const NAMES: [(&str, Primitive); 10] = [
     ("boolean", Primitive::Boolean),
@@ -40,12 +46,17 @@ pub struct ColumnRules {
     pub types: BTreeMap<String, FixedType>,
     /// The new names, by the former path.
     pub renames: BTreeMap<String, String>,
+    pub is_lowercase: bool,
     pub reviewed_ms: i64,
 }
 
 impl ColumnRules {
     pub fn new(settings: &Settings) -> Result<Self, Problem> {
-        let mut rules = Self { reviewed_ms: settings.number(&REVIEWED), ..Self::default() };
+        let mut rules = Self {
+            is_lowercase: settings.flag(&LOWERCASE),
+            reviewed_ms: settings.number(&REVIEWED),
+            ..Self::default()
+        };
 
         for (path, name) in pairs(settings, &TYPES)? {
             let known = NAMES.map(|known| known.0).join(", ");
@@ -66,6 +77,11 @@ impl ColumnRules {
             rules.renames.insert((*path).to_owned(), (*name).to_owned());
         }
         Ok(rules)
+    }
+
+    /// Returns the spelling of a column's name. Fields find their columns in any case.
+    pub fn spell(&self, name: &str) -> String {
+        if self.is_lowercase { name.to_lowercase() } else { name.to_owned() }
     }
 
     pub fn fixed_type(&self, path: &str) -> Option<FixedType> {

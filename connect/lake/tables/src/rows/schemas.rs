@@ -211,7 +211,7 @@ impl Rows {
         }
 
         let column = &mut self.root.children_mut()[at];
-        to.clone_into(&mut column.name);
+        column.name = self.growth.rules.spell(to);
         column.notes.aliases.clear();
         column::index(&mut self.root);
         true

@@ -16,12 +16,12 @@ use serde_json::json;
 const TYPES: &str = "table.column.types";
 const APPEND: (&str, &str) = ("table.mode", "append");
 
-fn configured(memory: &Arc<Memory>, setting: (&str, &str)) -> Arc<Config> {
+pub fn configured(memory: &Arc<Memory>, setting: (&str, &str)) -> Arc<Config> {
     let settings = Settings::from([("topics", "t"), ("table.format", "Iceberg"), setting]);
     Arc::new(Config::at(&settings, Home::Bucket(memory.clone())).unwrap())
 }
 
-async fn write(memory: &Arc<Memory>, setting: (&str, &str), values: &[&str]) -> Writer {
+pub async fn write(memory: &Arc<Memory>, setting: (&str, &str), values: &[&str]) -> Writer {
     let mut writer = open(&configured(memory, setting)).await.unwrap();
     for value in values {
         add(&mut writer, value).await;
@@ -31,7 +31,7 @@ async fn write(memory: &Arc<Memory>, setting: (&str, &str), values: &[&str]) -> 
 }
 
 /// Returns the cells of a column as JSON, sorted.
-async fn column(writer: &Writer, name: &str) -> Vec<String> {
+pub async fn column(writer: &Writer, name: &str) -> Vec<String> {
     let table = &writer.table;
     let schema = Arc::new(iceberg::arrow::schema_to_arrow_schema(&table.state().schema).unwrap());
 

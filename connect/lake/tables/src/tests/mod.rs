@@ -10,6 +10,7 @@ mod history;
 mod keys;
 mod limits;
 mod memory;
+mod names;
 mod order;
 mod partitions;
 mod receipts;
