@@ -93,3 +93,32 @@ def test_a_waiting_alteration_is_shown_and_lets_readers_pass(tmp_path, cluster, 
         eventually("the status has the cause", lambda: "ADD COLUMN" in trace(worker, "busy"))
         assert not database.query("select * from busy")
     wait_for_rows(database, "select * from busy", [(1, None, 2)])
+
+
+@pytest.mark.parametrize("server", SERVERS)
+def test_a_record_reaches_only_the_row_of_its_key(tmp_path, cluster, server, request):
+    database = request.getfixturevalue(server)
+    users = [(1, "a", 1), (1, "a", 500), (1, "a", 500), (2, "a", 0), (3, "c", 7)]
+    records = [row(id, email=(TEXT, email), balance=(INT, balance)) for id, email, balance in users]
+    upserts, updates, accepted = (
+        prepare(cluster, database, name, "email varchar(80) unique, balance int", records)
+        for name in ("upserts", "updates", "accepted")
+    )
+    database.query("insert into updates values (1, 'a', 0)")
+    update = {"insert.mode": "update"}
+    connectors = [upserts, updates | update, accepted | update | {"klamm.check.keys": False}]
+    worker = Worker(tmp_path, cluster, connectors).start()
+
+    wait_for_rows(database, "select id, balance from upserts order by id", [(1, 500), (3, 7)])
+    eventually("the log has the rejected record", lambda: "duplicate" in worker.output())
+    eventually("the updates are counted", lambda: "2 values of updates.id" in trace(worker, "updates"))
+    eventually("the batch has ended", lambda: committed(cluster, "accepted") == len(users))
+    assert not trace(worker, "accepted")
+
+
+@pytest.mark.long
+def test_an_upsert_without_a_unique_key_is_named(tmp_path, cluster, mariadb):
+    connector = prepare(cluster, mariadb, "loose", "n int", [row(1, n=(INT, 7))])
+    worker = Worker(tmp_path, cluster, [connector | {"pk.fields": "n"}]).start()
+
+    eventually("the task has a notice", lambda: "loose has no unique key on (n)" in trace(worker, "loose"))

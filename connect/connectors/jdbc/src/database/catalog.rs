@@ -2,7 +2,10 @@
 
 use super::{Connection, Dialect, Failure, Row, SqlType, Statement};
 use klamm_connect_core::evolution::ColumnType;
-use std::fmt;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt,
+};
 
 /// The sink's own table, which no source reads.
 pub const HISTORY_TABLE: &str = "klamm_columns";
@@ -162,6 +165,24 @@ impl Connection {
         let sql = if dialect == Dialect::MySql { MYSQL_COLUMNS } else { POSTGRES_COLUMNS };
         let rows = self.run(Statement::new(sql, &[&table.schema, &table.name])).await?;
         rows.iter().map(|row| column(dialect, row)).collect()
+    }
+
+    /// The columns of each unique index in MySQL. Returns `None` for a view, which hides those of its table.
+    pub async fn unique_keys(&mut self, table: &TableName) -> Result<Option<Vec<BTreeSet<String>>>, Failure> {
+        const VIEW: &str = "SELECT '' FROM information_schema.tables \
+            WHERE table_type = 'VIEW' AND table_schema = ? AND table_name = ?";
+        const KEYS: &str = "SELECT index_name, column_name FROM information_schema.statistics \
+            WHERE non_unique = 0 AND table_schema = ? AND table_name = ?";
+
+        if !self.run(Statement::new(VIEW, &[&table.schema, &table.name])).await?.is_empty() {
+            return Ok(None);
+        }
+
+        let mut keys: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
+        for row in self.run(Statement::new(KEYS, &[&table.schema, &table.name])).await? {
+            keys.entry(row.text(0)?.to_owned()).or_default().insert(row.text(1)?.to_owned());
+        }
+        Ok(Some(keys.into_values().collect()))
     }
 }
 

@@ -227,6 +227,19 @@ impl Connection {
         Ok(rows)
     }
 
+    /// Returns the number of rows that the statement has found, whether it has changed them or not.
+    pub async fn execute(&mut self, statement: Statement) -> Result<u64, Failure> {
+        debug_assert!(self.is_in_transaction, "a pool needs a transaction for each statement");
+
+        Ok(match &mut self.link {
+            Link::MySql(link) => self.patience.wait(link.execute(statement.mysql())).await?.rows_affected(),
+            Link::Postgres(link) => {
+                let query = statement.postgres().persistent(!self.is_pooled);
+                self.patience.wait(link.execute(query)).await?.rows_affected()
+            }
+        })
+    }
+
     /// For a statement that has one row.
     pub async fn row(&mut self, statement: Statement) -> Result<Row, Failure> {
         self.run(statement)

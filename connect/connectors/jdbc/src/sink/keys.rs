@@ -33,6 +33,12 @@ pub const DELETE: Key = Key::new(
     "false",
     "A record without a value deletes its row. It needs pk.mode=record_key.",
 );
+pub const CHECK_KEYS: Key = Key::new(
+    "klamm.check.keys",
+    Type::Boolean,
+    "true",
+    "Rejects a MySQL upsert into the row of another key, and counts updates that match no row or several.",
+);
 pub const TABLE: Key = Key::new(
     "table.name.format",
     Type::String,
@@ -97,6 +103,7 @@ pub const ALL: &[Key] = &[
     PK_FIELDS,
     FIELDS,
     DELETE,
+    CHECK_KEYS,
     TABLE,
     CREATE,
     EVOLVE,

@@ -84,6 +84,7 @@ impl Plan {
                 columns: Vec::new(),
                 keys: 0,
                 conflict: Vec::new(),
+                is_guarded: false,
             },
             basis: None,
             unavailable,

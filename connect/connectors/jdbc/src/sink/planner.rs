@@ -9,7 +9,7 @@ use super::{
     layout::{self, Part},
     names::{find_table, fold},
     plan::{Basis, Plan, missing_table},
-    statement::Action,
+    statement::{Action, Target},
     table::Table,
 };
 use crate::database::{Cause, Connection, Dialect, Failure};
@@ -18,7 +18,10 @@ use klamm_connect_core::{
     Settings, common,
     evolution::{self, Arrival, Backfill, DeclaredField, History, Identity, Moment, Role, Transition},
 };
-use std::{collections::HashMap, sync::Arc};
+use std::{
+    collections::{BTreeSet, HashMap},
+    sync::Arc,
+};
 
 const PLANS_OF_A_TOPIC: usize = 16;
 
@@ -186,7 +189,7 @@ impl Planner {
         } else {
             plan.bind(&table, &named, &History::default())?;
         }
-        self.check_key(&table, &plan);
+        self.check_key(table.connection, &mut plan.target).await?;
         self.check_defaults(record, &parts);
         Ok(plan)
     }
@@ -260,28 +263,31 @@ impl Planner {
         }
     }
 
-    /// MySQL's upsert names no key, so it overwrites the row of another record without an error.
-    fn check_key(&self, table: &Table<'_>, plan: &Plan) {
-        let target = &plan.target;
-        if target.dialect != Dialect::MySql || target.action != Action::Upsert {
-            return;
+    /// PostgreSQL refuses an upsert without a unique index on its key. MySQL's names no key, so it adds or overwrites
+    /// rows without an error.
+    async fn check_key(&self, connection: &mut Connection, target: &mut Target) -> Result<(), Failure> {
+        let is_exposed = target.dialect == Dialect::MySql && target.action == Action::Upsert;
+        if !is_exposed || !self.settings.flag(&keys::CHECK_KEYS) {
+            return Ok(());
         }
 
-        let subject = format!("key of {}", table.name);
-        let key = table.key();
-        if key.is_empty()
-            || key.len() >= target.conflict.len()
-            || key.iter().any(|one| !target.conflict.contains(one))
-        {
-            return self.remarks.withdraw(&subject);
-        }
+        let key: BTreeSet<String> = target.conflict.iter().cloned().collect();
+        target.is_guarded = connection.unique_keys(&target.table).await?.is_none_or(|all| all.contains(&key));
 
-        let wanted = target.conflict.join(", ");
-        let problem =
-            format!("records with different keys ({wanted}) overwrite the same row of {}", table.name);
-        let remedy =
-            "Make these columns the primary key and reset the offsets of the sink, or set pk.fields.";
-        self.remarks.notify(&subject, problem, remedy);
+        let subject = format!("key of {}", target.table);
+        if target.is_guarded {
+            self.remarks.withdraw(&subject);
+        } else {
+            let problem = format!(
+                "{} has no unique key on ({}), so a record can duplicate its row or overwrite another",
+                target.table,
+                target.conflict.join(", ")
+            );
+            let remedy = "Make these columns the primary key and reset the offsets of the sink, or set pk.fields. If \
+                          the table's own keys identify the rows, set klamm.check.keys=false.";
+            self.remarks.notify(&subject, problem, remedy);
+        }
+        Ok(())
     }
 
     /// The converter may have replaced NULL already, so only the schema shows the danger.

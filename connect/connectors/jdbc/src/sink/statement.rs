@@ -8,6 +8,10 @@ const MOST_PARAMETERS: usize = 65_535;
 /// Below the smallest default of `max_allowed_packet`.
 const MOST_BYTES: usize = 2 << 20;
 
+/// MySQL has no function that raises an error, but it evaluates this subquery only when it needs its value.
+const RAISE: &str = "(SELECT 1 UNION SELECT 2)";
+pub const GUARD_ERROR: &str = "Subquery returns more than 1 row";
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Action {
     Insert,
@@ -29,6 +33,8 @@ pub struct Target {
     pub keys: usize,
     /// The columns by which an upsert finds its row.
     pub conflict: Vec<String>,
+    /// MySQL's upsert matches any unique key. A guarded one fails with [`GUARD_ERROR`] if the row has another key.
+    pub is_guarded: bool,
 }
 
 /// The parameters of one record, with its position in the batch.
@@ -106,7 +112,7 @@ impl Target {
             Action::Upsert => {
                 let changed = if others.is_empty() { key } else { others };
                 let assignments = join(changed, ", ", |name| format!("{name} = VALUES({name})"));
-                format!("{} ON DUPLICATE KEY UPDATE {assignments}", insert())
+                format!("{} ON DUPLICATE KEY UPDATE {}{assignments}", insert(), self.guard())
             }
             Action::Update => {
                 parameters.rotate_left(self.keys);
@@ -127,6 +133,14 @@ impl Target {
             }
         };
         Statement { sql, parameters }
+    }
+
+    fn guard(&self) -> String {
+        let key: Vec<String> = self.conflict.iter().map(|name| self.dialect.quote(name)).collect();
+        let Some(first) = key.first().filter(|_| self.is_guarded) else { return String::new() };
+
+        let is_own_row = join(&key, " AND ", |name| format!("{name} <=> VALUES({name})"));
+        format!("{first} = IF(IF({is_own_row}, 1, {RAISE}), {first}, NULL), ")
     }
 
     /// Each column is one array, so one prepared statement serves any number of rows.

@@ -12,7 +12,7 @@ use super::{
     cell::Encoder,
     keys,
     planner::Planner,
-    statement::Target,
+    statement::{Action, Target},
     transaction::{self, Rejects, Run},
 };
 use crate::{
@@ -36,6 +36,11 @@ const UNAVAILABLE: Misfit = Misfit {
     cause: "unavailable",
     remedy: "Debezium has left out an unchanged large value, and no row had it. Give the source's table REPLICA \
              IDENTITY FULL, and take a new snapshot.",
+};
+const UNMATCHED: Misfit = Misfit {
+    cause: "unmatched",
+    remedy: "An update has found no row with its key, or several. Use insert.mode=upsert and a unique key, and reset \
+             the offsets of the sink. If this is intended, set klamm.check.keys=false, and restart the task.",
 };
 
 pub struct Task {
@@ -160,7 +165,7 @@ impl Task {
                 plan => plan?,
             };
             if !runs.last().is_some_and(|run| Arc::ptr_eq(&run.plan, &plan)) {
-                runs.push(Run { plan, rows: Vec::new(), orphans: Vec::new() });
+                runs.push(Run { plan, rows: Vec::new(), orphans: Vec::new(), unmatched: 0 });
             }
             let run = runs.last_mut().expect("there is one for the plan");
             match run.plan.row(&self.encoder, self.doubt.as_ref(), record, index) {
@@ -180,7 +185,12 @@ impl Task {
 
     fn report_misfits(&self, runs: &[Run], rejected: &[Rejected]) {
         let mut counts = BTreeMap::new();
-        for Run { plan, rows, orphans } in runs {
+        for Run { plan, rows, orphans, unmatched } in runs {
+            let target = &plan.target;
+            if target.action == Action::Update && self.settings.flag(&keys::CHECK_KEYS) {
+                *counts.entry((&target.table, &target.columns[0].name, UNMATCHED)).or_insert(0) += *unmatched;
+            }
+
             for row in
                 rows.iter().filter(|row| rejected.binary_search_by_key(&row.index, |one| one.index).is_err())
             {

@@ -61,7 +61,8 @@ async fn a_record_gets_its_table_and_its_statement() {
                 "update" => Action::Update,
                 _ => Action::Insert,
             };
-            let target = Target { dialect, table, action, columns, keys: 1, conflict: vec!["id".to_owned()] };
+            let conflict = vec!["id".to_owned()];
+            let target = Target { dialect, table, action, columns, keys: 1, conflict, is_guarded: false };
             let statement = target.statement(&[row]).unwrap();
             assert_eq!(statement.sql, case["statement"]);
             assert_eq!(Json::from_iter(statement.parameters.iter().map(logged)), case["cells"]);

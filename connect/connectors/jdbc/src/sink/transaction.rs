@@ -7,7 +7,7 @@
 use super::{
     keys,
     plan::Plan,
-    statement::{Action, Row, Target},
+    statement::{Action, GUARD_ERROR, Row, Target},
 };
 use crate::{
     database::{Cause, Connection, Dialect, Failure},
@@ -18,6 +18,8 @@ use klamm_connect_core::{DataError, Settings, common};
 use std::sync::Arc;
 
 const CHECK_CONSTRAINTS: &str = "SET CONSTRAINTS ALL IMMEDIATE";
+const OTHER_ROW: &str = "the record duplicates a unique value of a row with another key, which \
+                         klamm.check.keys=false would overwrite";
 
 /// Consecutive records with the same plan.
 pub struct Run {
@@ -25,6 +27,8 @@ pub struct Run {
     pub rows: Vec<Row>,
     /// The positions of the records with an unchanged value that have found no row to keep it.
     pub orphans: Vec<usize>,
+    /// How many rows its updates have found more or less than one for each record.
+    pub unmatched: u64,
 }
 
 /// Leaves the transaction open.
@@ -66,12 +70,13 @@ async fn write_runs(
     most: usize,
     mut rejects: Option<&mut Rejects<'_>>,
 ) -> Result<(), Failure> {
-    for Run { plan, rows, orphans } in runs {
+    for Run { plan, rows, orphans, unmatched } in runs {
         // An upsert that leaves out a NOT NULL column fails even if its row exists.
         let is_partial =
             plan.target.action == Action::Upsert && plan.replaces_rows && !plan.unavailable.is_empty();
         let update = is_partial.then(|| plan.target.with_action(Action::Update));
         orphans.clear();
+        *unmatched = 0;
 
         let mut rows = rows.as_slice();
         while !rows.is_empty() {
@@ -87,11 +92,12 @@ async fn write_runs(
 
             let (first, rest) = rows.split_at(count.max(1));
             if let Some(rejects) = &mut rejects {
-                write_rows(connection, target, first, rejects).await?;
+                *unmatched += write_rows(connection, target, first, rejects).await?;
             } else if let Some(statement) = target.statement(first) {
-                let outcome = connection.run(statement).await;
-                outcome
+                let outcome = connection.execute(statement).await;
+                let found = outcome
                     .map_err(|failure| failure.during(format_args!("cannot write to {}", target.table)))?;
+                *unmatched += found.abs_diff(first.len() as u64);
             }
             rows = rest;
         }
@@ -106,12 +112,14 @@ async fn exist(connection: &mut Connection, target: &Target, rows: &[Row]) -> Re
     Ok(connection.row(statement).await?.text(0)?.parse().is_ok_and(|found: usize| found >= rows.len()))
 }
 
+/// Returns their share of [`Run::unmatched`].
 async fn write_rows(
     connection: &mut Connection,
     target: &Target,
     rows: &[Row],
     rejects: &mut Rejects<'_>,
-) -> Result<(), Failure> {
+) -> Result<u64, Failure> {
+    let mut unmatched = 0;
     let mut pending = vec![rows];
     while let Some(rows) = pending.pop() {
         let Some(statement) = target.statement(rows) else { continue };
@@ -119,8 +127,14 @@ async fn write_rows(
         if needs_savepoint {
             connection.command("SAVEPOINT statement").await?;
         }
-        let failure = match connection.run(statement).await.map(drop) {
-            Ok(()) => None,
+        let failure = match connection.execute(statement).await {
+            Ok(found) => {
+                unmatched += found.abs_diff(rows.len() as u64);
+                None
+            }
+            Err(failure) if target.is_guarded && failure.message == GUARD_ERROR => {
+                Some(Failure::new(Cause::Row, OTHER_ROW))
+            }
             Err(failure) if failure.cause == Cause::Row => Some(failure),
             Err(failure) => return Err(failure.during(format_args!("cannot write to {}", target.table))),
         };
@@ -137,7 +151,7 @@ async fn write_rows(
             }
         }
     }
-    Ok(())
+    Ok(unmatched)
 }
 
 pub struct Rejects<'a> {
