@@ -61,7 +61,7 @@ impl Identity {
 }
 
 /// The value of a new column in the rows that are older than it.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Backfill {
     #[default]
     Null,

@@ -1,4 +1,5 @@
-//! What a destination remembers about the fields of its records.
+//! What a destination remembers about the fields of its records. Where their source states no column ids
+//! ([`History::follow_stamp`]), it infers the changes:
 //!
 //! 1. Each field has the [`Moment`] of its last change. A record that is not after it comes from a rewind or from a
 //!    lagging partition. It is **outdated** for that field, and changes nothing here.
@@ -12,10 +13,14 @@
 
 mod layout;
 mod returns;
+mod stated;
+
+pub use stated::Target;
 
 use super::{Backfill, ColumnType, DeclaredField, Difference, Finding, Generation, Identity, LogPosition};
 use returns::{Constraints, FormerColumn};
 use serde::{Deserialize, Serialize};
+use stated::{Lineage, Stated};
 use std::collections::BTreeMap;
 
 /// No destination has more columns.
@@ -75,6 +80,9 @@ pub struct Transition {
     pub alterations: Vec<Alteration>,
     /// The record is not outdated for any field in which it differs. See [`History::ignores`].
     pub is_settled: bool,
+    /// One for each field, if ids have decided. If it is settled, they hold for all records of the same schema and
+    /// stamp until the history changes.
+    pub targets: Option<Vec<Target>>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -94,6 +102,7 @@ pub struct History {
     /// The columns that are older than the history had no values.
     began_empty: bool,
     findings: Vec<Finding>,
+    lineage: Option<Lineage>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -116,6 +125,7 @@ struct Entry {
     is_inherited: bool,
     is_retyped: bool,
     was_required: bool,
+    stated: Stated,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -144,16 +154,14 @@ impl History {
     #[must_use]
     pub fn follow(&self, fields: &[DeclaredField], arrival: &Arrival<'_>) -> Transition {
         let mut history = self.clone();
-        let origin = history.origin.get_or_insert_with(|| (arrival.topic.to_owned(), arrival.partition));
-        history.has_topics |= origin.0 != arrival.topic;
-        history.has_partitions |= origin.1 != arrival.partition || history.has_topics;
+        history.note_origin(arrival);
 
         // Each topic has its own schemas.
         let role = if history.has_topics { Role::Log } else { arrival.role };
         let arrival = &Arrival { role, ..*arrival };
         let fields = &fields[..fields.len().min(MOST_FIELDS)];
 
-        let mut transition = Transition { history, alterations: Vec::new(), is_settled: true };
+        let mut transition = Transition::unchanged(history);
         let placed = transition.place_fields(fields);
         let vanished = transition.drop_others(&placed, arrival);
         let mut appeared = Vec::new();
@@ -175,6 +183,12 @@ impl History {
         }
         transition.follow_layout(&placed, &appeared, arrival);
         transition
+    }
+
+    fn note_origin(&mut self, arrival: &Arrival<'_>) {
+        let origin = self.origin.get_or_insert_with(|| (arrival.topic.to_owned(), arrival.partition));
+        self.has_topics |= origin.0 != arrival.topic;
+        self.has_partitions |= origin.1 != arrival.partition || self.has_topics;
     }
 
     /// True if [`History::follow`] would change nothing for another record of a settled schema.
@@ -282,8 +296,9 @@ impl History {
     #[must_use]
     pub fn is_drop_logged(&self, field: &str) -> bool {
         let positions = self.entry(field).and_then(|entry| entry.seen_in.zip(entry.missed_in));
+        let is_stated = self.entry(field).is_some_and(|entry| entry.stated.is_dropped);
 
-        self.is_dropped(field) && positions.is_some_and(|(seen, missed)| seen.precedes(missed))
+        self.is_dropped(field) && (is_stated || positions.is_some_and(|(seen, missed)| seen.precedes(missed)))
     }
 
     #[must_use]
@@ -317,6 +332,11 @@ impl History {
 type Placed<'a> = (usize, &'a DeclaredField);
 
 impl Transition {
+    #[must_use]
+    pub fn unchanged(history: History) -> Self {
+        Self { history, alterations: Vec::new(), is_settled: true, targets: None }
+    }
+
     /// Finds, renames or adds the entry of each field.
     fn place_fields<'a>(&mut self, fields: &'a [DeclaredField]) -> Vec<Placed<'a>> {
         let entries = &mut self.history.entries;

@@ -6,13 +6,18 @@ use serde::{Deserialize, Serialize};
 /// Unlike the timestamp of a record, it stays the same when the record is sent again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct LogPosition {
-    /// A hash (FNV-1a) of the names of server and table. Shards can share a topic.
+    /// A hash of the names of server and table. Shards can share a topic.
     table: u64,
     second: i64,
     /// The number of the binlog file and the position in it, or 0 and PostgreSQL's LSN.
     place: [i64; 2],
     /// The number of columns in the event, before the transformations of the sink.
     pub(super) columns: usize,
+}
+
+/// FNV-1a.
+pub(super) fn hash(bytes: impl Iterator<Item = u8>) -> u64 {
+    bytes.fold(0xcbf2_9ce4_8422_2325, |hash, byte| (hash ^ u64::from(byte)).wrapping_mul(0x100_0000_01b3))
 }
 
 impl LogPosition {
@@ -29,14 +34,8 @@ impl LogPosition {
 
         let names = ["name", "db", "schema", "table"].map(|field| text(field).unwrap_or_default());
         let bytes = names.iter().flat_map(|name| name.bytes().chain([0]));
-        let step = |hash: u64, byte: u8| (hash ^ u64::from(byte)).wrapping_mul(0x100_0000_01b3);
 
-        Some(Self {
-            table: bytes.fold(0xcbf2_9ce4_8422_2325, step),
-            second: number("ts_ms")? / 1000,
-            place,
-            columns,
-        })
+        Some(Self { table: hash(bytes), second: number("ts_ms")? / 1000, place, columns })
     }
 
     #[must_use]

@@ -31,6 +31,10 @@ impl Constraints {
     }
 }
 
+pub(super) fn aside_name(name: &str, number: usize) -> String {
+    format!("{}__old_{number}", &name[..name.floor_char_boundary(KEPT_NAME_BYTES)])
+}
+
 impl Entry {
     pub(super) fn set_aside_at(&self) -> Option<Moment> {
         self.former_columns.last()?.until
@@ -77,9 +81,10 @@ impl History {
     #[must_use]
     pub fn is_set_aside(&self, column: &str) -> bool {
         self.entries.iter().flat_map(|entry| &entry.former_columns).any(|former| former.name == column)
+            || self.entry(column).is_some_and(|entry| entry.stated.is_set_aside)
     }
 
-    fn former_column_of<'a>(&self, entry: &'a Entry, at: Moment) -> Option<&'a str> {
+    pub(super) fn former_column_of<'a>(&self, entry: &'a Entry, at: Moment) -> Option<&'a str> {
         let is_before = |until| self.is_outdated(at, until) && !self.is_tied(at, until);
         entry.former_columns.iter().find(|former| is_before(former.until)).map(|former| former.name.as_str())
     }
@@ -134,14 +139,17 @@ impl Transition {
         field: &DeclaredField,
         until: Option<Moment>,
     ) -> Option<String> {
-        let entry = &mut self.history.entries[at];
-        let number = entry.former_columns.len() + 1;
-        if field.is_key || number > MOST_RETURNS {
+        let entry = &self.history.entries[at];
+        if field.is_key {
             return None;
         }
 
         let from = entry.identity.name.clone();
-        let name = format!("{}__old_{number}", &from[..from.floor_char_boundary(KEPT_NAME_BYTES)]);
+        let mut names =
+            (entry.former_columns.len() + 1..=MOST_RETURNS).map(|number| aside_name(&from, number));
+        let name = names.find(|name| !self.history.is_set_aside(name))?;
+
+        let entry = &mut self.history.entries[at];
         entry.former_columns.push(FormerColumn { name: name.clone(), until });
         entry.is_inherited = false;
 

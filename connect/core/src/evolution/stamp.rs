@@ -1,0 +1,136 @@
+//! The record headers in which a source states the ids of its columns, and the values that an update has left out.
+//!
+//! They refer to fields by name, because an SMT can add, drop and move fields. Their text has none of the characters
+//! from which `SimpleHeaderConverter` would infer a number, a list or a map. `docs/reference/cdc-events.md` has the
+//! format.
+
+use super::Backfill;
+use crate::{Data, Header, Kind, Schema, Value};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+pub const COLUMNS_HEADER: &str = "__klamm.columns";
+pub const UNCHANGED_HEADER: &str = "__klamm.unchanged";
+
+const FORMAT: &str = "v1;";
+
+/// Identifies a column within a lineage.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum ColumnId {
+    /// Its name when the lineage began. So it also finds the column in a copy that is older than the lineage.
+    First(String),
+    Added(u32),
+}
+
+/// The part of a [`TableDescription`](super::TableDescription) that each record carries.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Stamp {
+    /// Ids and versions compare only within it. A source that has lost its description begins a higher one.
+    pub(super) lineage: u64,
+    pub(super) version: u64,
+    /// The renamed fields, and the added ones with their initial values. All others have their first name.
+    pub(super) altered: BTreeMap<String, (ColumnId, Option<Backfill>)>,
+}
+
+impl Stamp {
+    /// Returns `None` for a text of another format.
+    #[must_use]
+    pub fn parse(text: &str) -> Option<Self> {
+        let mut parts = text.strip_prefix(FORMAT)?.split(';');
+        let lineage = u64::from_str_radix(parts.next()?, 16).ok()?;
+        let version = u64::from_str_radix(parts.next()?, 16).ok()?;
+
+        let altered = parts.map(|part| {
+            if let Some((name, first)) = part.split_once('=') {
+                return Some((unescape(name)?, (ColumnId::First(unescape(first)?), None)));
+            }
+
+            let (name, added) = part.split_once('+')?;
+            let (initial, number) = match added.split_at_checked(1)? {
+                ("n", number) => (Backfill::Null, number),
+                ("d", number) => (Backfill::Default, number),
+                (_, number) => (Backfill::Unknown, number),
+            };
+            Some((unescape(name)?, (ColumnId::Added(number.parse().ok()?), Some(initial))))
+        });
+        Some(Self { lineage, version, altered: altered.collect::<Option<_>>()? })
+    }
+
+    #[must_use]
+    pub fn header(&self) -> Header {
+        let altered = self.altered.iter().map(|(name, column)| match column {
+            (ColumnId::First(first), _) => format!("{}={}", escape(name), escape(first)),
+            (ColumnId::Added(number), Some(Backfill::Null)) => format!("{}+n{number}", escape(name)),
+            (ColumnId::Added(number), Some(Backfill::Default)) => format!("{}+d{number}", escape(name)),
+            (ColumnId::Added(number), _) => format!("{}+u{number}", escape(name)),
+        });
+
+        let numbers = [self.lineage, self.version].map(|number| format!("{number:x}"));
+        header(COLUMNS_HEADER, numbers.into_iter().chain(altered))
+    }
+
+    /// Spells all names as the fields of a source, or the columns of a sink, are spelled.
+    #[must_use]
+    pub fn with_names(&self, spell: impl Fn(&str) -> String) -> Self {
+        let altered = self.altered.iter().map(|(name, (id, initial))| {
+            let id = if let ColumnId::First(first) = id { ColumnId::First(spell(first)) } else { id.clone() };
+            (spell(name), (id, *initial))
+        });
+        Self { altered: altered.collect(), ..*self }
+    }
+
+    /// For a column that the records do not have.
+    pub fn hide(&mut self, name: &str) {
+        self.altered.remove(name);
+    }
+
+    pub(super) fn id(&self, field: &str) -> ColumnId {
+        self.altered.get(field).map_or_else(|| ColumnId::First(field.to_owned()), |(id, _)| id.clone())
+    }
+}
+
+/// Says that these fields are null only because an update has not changed them.
+pub fn unchanged_header<'a>(fields: impl Iterator<Item = &'a str>) -> Header {
+    header(UNCHANGED_HEADER, fields.map(escape))
+}
+
+/// Returns the fields in the text of an [`unchanged_header`].
+#[must_use]
+pub fn unchanged_fields(text: &str) -> Vec<String> {
+    let names = text.strip_prefix(FORMAT).into_iter().flat_map(|names| names.split(';'));
+    names.filter_map(unescape).collect()
+}
+
+#[must_use]
+pub fn header_text<'a>(headers: &'a [Header], name: &str) -> Option<&'a str> {
+    match &headers.iter().rfind(|header| header.name == name)?.data.value {
+        Value::String(text) => Some(text),
+        Value::Bytes(bytes) => std::str::from_utf8(bytes).ok(),
+        _ => None,
+    }
+}
+
+fn header(name: &str, parts: impl Iterator<Item = String>) -> Header {
+    let text = format!("{FORMAT}{}", parts.collect::<Vec<_>>().join(";"));
+    Header { name: name.to_owned(), data: Data::new(&Schema::of(Kind::String).shared(), Value::String(text)) }
+}
+
+fn escape(name: &str) -> String {
+    let spell = |one: char| {
+        let is_plain = one.is_ascii_alphanumeric() || one == '_' || !one.is_ascii();
+        if is_plain { one.to_string() } else { format!("%{:02X}", u32::from(one)) }
+    };
+    name.chars().map(spell).collect()
+}
+
+fn unescape(text: &str) -> Option<String> {
+    let mut parts = text.split('%');
+    let mut name = parts.next()?.to_owned();
+
+    for part in parts {
+        let (code, rest) = part.split_at_checked(2)?;
+        name.push(u8::from_str_radix(code, 16).ok()?.into());
+        name.push_str(rest);
+    }
+    Some(name)
+}
