@@ -1,6 +1,7 @@
 //! The inputs and the latest results of the tasks in `checks/` and `lag/`.
 
 use klamm_advice::{Advice, GroupHistories};
+use klamm_auth::session::{ListenerAuthentication, OAuthStatus};
 use klamm_evidence::{ListenerCertificate, ProbeAttempts, ProbeTarget, RecentCount};
 use klamm_net::ListenerContext;
 use klamm_types::{BrokerId, Mono, PartitionIndex};
@@ -28,6 +29,7 @@ pub(crate) struct ServedListener {
     pub address: SocketAddr,
     /// As of the last probe that got them.
     pub certificates: Vec<ListenerCertificate>,
+    pub authentication: ListenerAuthentication,
 }
 
 /// The results of `lag/sampler.rs`.
@@ -65,8 +67,26 @@ impl Monitor {
             .any(|(target, attempts)| matches!(target, ProbeTarget::LogThread(_)) && attempts.is_failing())
     }
 
-    pub fn add_listener(&self, context: &Arc<ListenerContext>, address: SocketAddr) {
-        let listener = ServedListener { context: Arc::clone(context), address, certificates: Vec::new() };
+    pub fn add_listener(
+        &self,
+        context: &Arc<ListenerContext>,
+        address: SocketAddr,
+        authentication: &ListenerAuthentication,
+    ) {
+        let listener = ServedListener {
+            context: Arc::clone(context),
+            address,
+            certificates: Vec::new(),
+            authentication: authentication.clone(),
+        };
         self.listeners.lock().insert(context.name.to_string(), listener);
+    }
+
+    /// Returns the names and states of the open listeners that accept signed tokens.
+    pub fn oauth_listeners(&self) -> Vec<(String, OAuthStatus)> {
+        let listeners = self.listeners.lock();
+        let open = listeners.iter().filter(|(_, one)| !one.context.shutdown.is_closing());
+
+        open.filter_map(|(name, one)| Some((name.clone(), one.authentication.oauth_status()?))).collect()
     }
 }

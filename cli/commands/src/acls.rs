@@ -294,6 +294,7 @@ async fn act(cluster: &Cluster, arguments: Arguments) -> anyhow::Result<()> {
         Action::Add(selection) => {
             acls = selection.to_acls()?.into_iter().collect();
             cluster.create_acls(&acls).await?;
+            warn_of_unmatched(&acls);
         }
         Action::Delete { selection, execute, force } => {
             let listed: Vec<Acl> = matching(cluster.acls().await?, &selection);
@@ -310,6 +311,17 @@ async fn act(cluster: &Cluster, arguments: Arguments) -> anyhow::Result<()> {
     acls.sort_by(|a, b| (&a.principal, a).cmp(&(&b.principal, b)));
     let headers = ["PRINCIPAL", "PERMISSION", "OPERATION", "RESOURCE", "PATTERN", "NAME", "HOST"];
     output::rows(arguments.output, &headers, &acls.iter().map(row).collect::<Vec<_>>())
+}
+
+/// Only the brokers know whether tokens have groups, so `klamm doctor` reports those.
+fn warn_of_unmatched(acls: &[Acl]) {
+    for principal in BTreeSet::from_iter(acls.iter().map(|acl| &acl.principal)) {
+        if let Some(reason) = klamm_security::principal::why_unmatched(principal, true) {
+            output::progress(output::escape(&format!(
+                "warning: {principal} matches nobody, because {reason}"
+            )));
+        }
+    }
 }
 
 fn preview(wider: &[Acl]) {

@@ -6,7 +6,8 @@ use crate::{
     report::{CoordinatorReport, Report, ask_for_report},
 };
 use klamm_evidence::{
-    Bucket, Coordinators, Evidence, ListenerCertificate, Probe, ProbeResult, QuorumView, RecentEvents, Vitals,
+    Bucket, Coordinators, Evidence, ListenerCertificate, OAuthListener, Probe, ProbeResult, QuorumView,
+    RecentEvents, UnmatchedPrincipal, Vitals,
 };
 use klamm_metadata::{
     Image, Resource,
@@ -14,15 +15,18 @@ use klamm_metadata::{
 };
 use klamm_net::Counters;
 use klamm_protocol::ApiKey;
+use klamm_security::{acl::Permission, principal::why_unmatched};
 use klamm_settings::{Values, keys, topic_def};
 use klamm_tiering::BucketReport;
 use std::{
+    collections::BTreeSet,
     sync::atomic::{AtomicU64, Ordering},
     time::Duration,
 };
 
 /// A part of the evidence must fit into a string of the protocol.
 const ERROR_CHARS_MAX: usize = 2000;
+const PRINCIPAL_CHARS_MAX: usize = 200;
 const PROBES_MAX: usize = 32;
 const EXAMPLES_MAX: usize = 5;
 
@@ -111,6 +115,8 @@ fn vitals(broker: &dyn Host, report: &Report) -> Vitals {
         request_memory_percent: percent(memory.saturating_sub(report.free_request_memory_bytes), memory),
         topics_with_ignored_flush_interval: ignored_flush_intervals(broker, image),
         file_forbids_periodic_flush: !allows_periodic_flush(broker.settings()),
+        oauth_listeners: oauth_listeners(broker),
+        unmatched_principals: unmatched_principals(broker, image),
         coordinators: None,
         recent: recent_events(broker),
         last_denial: broker.monitor().last_denial.lock().clone(),
@@ -142,6 +148,36 @@ fn ignored_flush_intervals(broker: &dyn Host, image: &Image) -> u64 {
     };
     image.topics().filter(|topic| has_interval(image.config(&Resource::topic(topic.name.clone())))).count()
         as u64
+}
+
+fn oauth_listeners(broker: &dyn Host) -> Vec<OAuthListener> {
+    let listeners = broker.monitor().oauth_listeners().into_iter().map(|(name, status)| OAuthListener {
+        name,
+        has_keys: status.has_keys,
+        keys_error: status.keys_error.map(|error| error.chars().take(ERROR_CHARS_MAX).collect()),
+        lacks_issuer: status.lacks_issuer,
+    });
+    listeners.collect()
+}
+
+fn unmatched_principals(broker: &dyn Host, image: &Image) -> Vec<UnmatchedPrincipal> {
+    // A dedicated controller gets the groups from the brokers.
+    let has_groups = !broker.settings().is_broker()
+        || broker.monitor().oauth_listeners().iter().any(|(_, one)| one.has_groups);
+
+    let unmatched = image.security().acls().iter().filter_map(|(_, acl)| {
+        let reason = why_unmatched(&acl.principal, has_groups)?;
+        Some((acl.permission == Permission::Allow, &acl.principal, reason))
+    });
+    let examples = BTreeSet::from_iter(unmatched).into_iter().take(EXAMPLES_MAX);
+
+    examples
+        .map(|(is_allowed, principal, reason)| UnmatchedPrincipal {
+            principal: principal.chars().take(PRINCIPAL_CHARS_MAX).collect(),
+            is_denied: !is_allowed,
+            reason: reason.to_owned(),
+        })
+        .collect()
 }
 
 fn open_probes(broker: &dyn Host) -> Vec<Probe> {

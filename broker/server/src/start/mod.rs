@@ -356,7 +356,7 @@ pub(crate) fn quorum_endpoints(bound: &[BoundListener]) -> Vec<klamm_quorum::End
 /// Accepts connections on bound listeners.
 pub(crate) fn serve_listeners(broker: &Arc<Broker>, listeners: Vec<BoundListener>, members: Option<Members>) {
     for listener in listeners {
-        broker.monitor.add_listener(&listener.context, listener.address);
+        broker.monitor.add_listener(&listener.context, listener.address, &listener.authentication);
         let scope = if listener.controller { Scope::Controller } else { Scope::Broker };
         let members = members.clone().filter(|_| listener.for_members);
         let authentication = listener.authentication;

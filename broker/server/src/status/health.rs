@@ -33,6 +33,8 @@ fn not_ready_reason(broker: &Broker) -> Option<String> {
         Some(format!("the disk {} is demoted", disk.path))
     } else if demotion.was_unreachable {
         Some("the broker is demoted, because other brokers could not reach it".to_owned())
+    } else if let Some((name, _)) = broker.monitor.oauth_listeners().iter().find(|(_, one)| !one.has_keys) {
+        Some(format!("the listener {name} has no keys from sasl.oauthbearer.jwks.endpoint.url"))
     } else if !is_broker {
         leadership.leader.is_none().then(|| "the metadata quorum has no leader".to_owned())
     } else if image.broker(broker.node.id).is_none_or(|me| me.fenced) {

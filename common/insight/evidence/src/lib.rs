@@ -22,7 +22,9 @@ pub use probe::{Probe, ProbeAttempts, ProbeResult, ProbeTarget};
 pub use recent_count::RecentCount;
 pub use restore::{CopyProgress, Restore};
 pub use undelete::{RestorableTopic, RestoredTopic, TopicRestores};
-pub use vitals::{Coordinators, ListenerCertificate, RecentEvents, Vitals};
+pub use vitals::{
+    Coordinators, ListenerCertificate, OAuthListener, RecentEvents, UnmatchedPrincipal, Vitals,
+};
 
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;

@@ -12,6 +12,9 @@ pub struct Vitals {
     pub probes: Vec<Probe>,
     /// For each TLS listener, the certificate that is the first to need attention.
     pub certificates: Vec<ListenerCertificate>,
+    pub oauth_listeners: Vec<OAuthListener>,
+    /// A few principals of ACLs that no client can have. Denied ones come first.
+    pub unmatched_principals: Vec<UnmatchedPrincipal>,
     /// The Unix time of this report.
     pub now_seconds: i64,
     /// The dedicated controllers whose clocks differ from this node's, with the milliseconds by which they are ahead.
@@ -45,6 +48,26 @@ pub struct Coordinators {
     pub failed: u64,
     /// The used share of the memory for transactional ids, at the fullest one.
     pub transactional_ids_percent: u64,
+}
+
+/// A listener that accepts signed tokens.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct OAuthListener {
+    pub name: String,
+    pub has_keys: bool,
+    /// The reason why the last request for the issuer's keys has failed.
+    pub keys_error: Option<String>,
+    /// It accepts any issuer, and no setting says that this is intended.
+    pub lacks_issuer: bool,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct UnmatchedPrincipal {
+    pub principal: String,
+    pub is_denied: bool,
+    pub reason: String,
 }
 
 /// The counts of the last five minutes, unless a field says otherwise.

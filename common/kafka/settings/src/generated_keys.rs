@@ -244,6 +244,8 @@ pub const KLAMM_MEMORY_BUDGET_BYTES: Key<u64> =
     Key::new("klamm.memory.budget.bytes", Some("0"));
 pub const KLAMM_METRICS_KAFKA_NAMES: Key<bool> =
     Key::new("klamm.metrics.kafka.names", Some("false"));
+pub const KLAMM_OAUTH_GROUPS_CLAIM_NAME: Key<Option<Str>> =
+    Key::new("klamm.oauth.groups.claim.name", None);
 pub const KLAMM_ORPHAN_TRANSACTION_CHECK_INTERVAL_MS: Key<Duration> =
     Key::new("klamm.orphan.transaction.check.interval.ms", Some("60000"));
 pub const KLAMM_OTLP_ENDPOINT: Key<Option<Str>> =
@@ -472,6 +474,8 @@ pub const SASL_MECHANISM_INTER_BROKER_PROTOCOL: Key<Str> =
     Key::new("sasl.mechanism.inter.broker.protocol", Some("GSSAPI"));
 pub const SASL_OAUTHBEARER_ALLOW_UNVERIFIED_AUDIENCE: Key<bool> =
     Key::new("sasl.oauthbearer.allow.unverified.audience", Some("false"));
+pub const SASL_OAUTHBEARER_ALLOW_UNVERIFIED_ISSUER: Key<bool> =
+    Key::new("sasl.oauthbearer.allow.unverified.issuer", Some("false"));
 pub const SASL_OAUTHBEARER_ASSERTION_ALGORITHM: Key<Str> =
     Key::new("sasl.oauthbearer.assertion.algorithm", Some("RS256"));
 pub const SASL_OAUTHBEARER_ASSERTION_CLAIM_AUD: Key<Option<Str>> =
@@ -729,6 +733,7 @@ pub(crate) fn read_all(settings: &crate::Settings) {
     let _ = settings.read(KLAMM_MAX_PRODUCERS_PER_PARTITION);
     let _ = settings.read(KLAMM_MEMORY_BUDGET_BYTES);
     let _ = settings.read(KLAMM_METRICS_KAFKA_NAMES);
+    let _ = settings.read(KLAMM_OAUTH_GROUPS_CLAIM_NAME);
     let _ = settings.read(KLAMM_ORPHAN_TRANSACTION_CHECK_INTERVAL_MS);
     let _ = settings.read(KLAMM_OTLP_ENDPOINT);
     let _ = settings.read(KLAMM_OTLP_HEADERS);
@@ -843,6 +848,7 @@ pub(crate) fn read_all(settings: &crate::Settings) {
     let _ = settings.read(SASL_MECHANISM_CONTROLLER_PROTOCOL);
     let _ = settings.read(SASL_MECHANISM_INTER_BROKER_PROTOCOL);
     let _ = settings.read(SASL_OAUTHBEARER_ALLOW_UNVERIFIED_AUDIENCE);
+    let _ = settings.read(SASL_OAUTHBEARER_ALLOW_UNVERIFIED_ISSUER);
     let _ = settings.read(SASL_OAUTHBEARER_ASSERTION_ALGORITHM);
     let _ = settings.read(SASL_OAUTHBEARER_ASSERTION_CLAIM_AUD);
     let _ = settings.read(SASL_OAUTHBEARER_ASSERTION_CLAIM_EXP_SECONDS);

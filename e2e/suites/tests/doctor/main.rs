@@ -71,6 +71,7 @@ fn each_rule_has_a_cluster_that_triggers_it() {
         damage::TRUNCATED,
         security::CERTIFICATE,
         security::DENIED,
+        security::OAUTH,
         groups::TROUBLED,
         groups::REMEMBERED,
         outages::LOST_QUORUM,

@@ -5,8 +5,10 @@ use klamm_advice::Severity;
 use klamm_client::{Login, Mechanism, Settings};
 use klamm_launcher::{Signal, unused_address};
 use klamm_sdk::Cluster;
+use klamm_security::acl::{Acl, Operation, Pattern, PatternType, Permission, ResourceType};
 
 pub const CERTIFICATE: Expected = &[("certificate-expiry", "1")];
+pub const OAUTH: Expected = &[("oauth-keys", "1"), ("oauth-issuer", "1"), ("acl-matches-nobody", "")];
 pub const DENIED: Expected = &[("authentication-failures", "1"), ("authorization-failures", "1")];
 
 /// Issues a certificate for 90 days, of which a day is left, or the seconds in the file `left`.
@@ -36,6 +38,32 @@ async fn a_certificate_expires() {
         health["status"] == "failing" && health["summary"].to_string().contains("certificate"),
         "{health:#}"
     );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_oauth_listener_lacks_its_keys_its_issuer_and_groups() {
+    let settings = format!(
+        "sasl.enabled.mechanisms=OAUTHBEARER\nsasl.oauthbearer.jwks.endpoint.url=http://{}/keys\n\
+         authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\nsuper.users=User:ANONYMOUS",
+        unused_address().unwrap()
+    );
+    let wrapper = with_client_listener(&unused_address().unwrap(), "SASL_PLAINTEXT");
+    let patient = Patient::start("oauth", 1, &settings, &wrapper);
+    patient.until_serving().await;
+
+    let deny = Acl {
+        pattern: Pattern {
+            resource_type: ResourceType::Topic,
+            pattern_type: PatternType::Literal,
+            name: "*".into(),
+        },
+        principal: "Group:guests".into(),
+        host: "*".into(),
+        operation: Operation::All,
+        permission: Permission::Deny,
+    };
+    patient.cluster("test").create_acls(&[deny]).await.unwrap();
+    patient.until_found(0, OAUTH);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -9,7 +9,8 @@ use klamm_broker_controller::NotController;
 use klamm_metadata::decide::Refused;
 use klamm_net::Peer;
 use klamm_protocol::{
-    DefaultPrincipalData, EnvelopeRequest, ErrorCode, Message, Request, RequestFrame, encode_response,
+    DefaultPrincipalData, EnvelopeRequest, ErrorCode, Message, Reader, Request, RequestFrame, Writer,
+    encode_response,
 };
 use klamm_security::Principal;
 use klamm_types::{Bytes, Chunk, Str};
@@ -21,6 +22,9 @@ use std::{
 
 /// The version in which the principal is encoded.
 const PRINCIPAL_VERSION: i16 = 0;
+
+/// The tagged field of the principal that has its groups, as a JSON list. Kafka and older versions skip it.
+const GROUPS_TAG: u32 = 10_000;
 
 /// Decodes the request in an Envelope. Returns it as a call of the client that the Envelope names.
 ///
@@ -109,13 +113,44 @@ pub fn principal(client: &Client) -> Result<Bytes, klamm_protocol::EncodeError> 
     };
     let mut bytes = PRINCIPAL_VERSION.to_be_bytes().to_vec();
     bytes.extend_from_slice(&principal.to_bytes(PRINCIPAL_VERSION)?);
+
+    let groups = client.principal.groups();
+    if !groups.is_empty() {
+        let names = serde_json::Value::from_iter(groups.iter().map(Principal::name)).to_string();
+        let mut header = Writer::default();
+        for number in [1, GROUPS_TAG, names.len() as u32] {
+            header.put_uvarint(number);
+        }
+
+        let tag_count = bytes.pop();
+        debug_assert_eq!(tag_count, Some(0));
+        bytes.extend_from_slice(&header.finish_bytes()?);
+        bytes.extend_from_slice(names.as_bytes());
+    }
     Ok(Bytes::from(bytes))
+}
+
+fn parse_groups(tagged_fields: Bytes) -> Option<Vec<String>> {
+    let mut reader = Reader::new(tagged_fields);
+    if reader.uvarint().ok()? == 0 || reader.uvarint().ok()? != GROUPS_TAG {
+        return Some(Vec::new());
+    }
+
+    let length = reader.uvarint().ok()? as usize;
+    serde_json::from_slice(reader.rest().get(..length)?).ok()
 }
 
 fn parse_client(principal: Bytes, address: IpAddr) -> Option<Client> {
     let version = i16::from_be_bytes(*principal.first_chunk()?);
-    let principal = DefaultPrincipalData::from_bytes(principal.slice(size_of::<i16>()..), version).ok()?;
-    let client = Client::new(format!("{}:{}", principal.r#type, principal.name).parse().ok()?, address);
+    let encoded = principal.slice(size_of::<i16>()..);
+    let principal = DefaultPrincipalData::from_bytes(encoded.clone(), version).ok()?;
+
+    // Without tagged fields, the last byte is their count.
+    let tags_start = principal.to_bytes(version).ok()?.len() - 1;
+    let groups = parse_groups(Bytes::copy_from_slice(encoded.get(tags_start..)?))?;
+
+    let user: Principal = format!("{}:{}", principal.r#type, principal.name).parse().ok()?;
+    let client = Client::new(user.with_groups(&groups), address);
     Some(Client { has_token: principal.token_authenticated, ..client })
 }
 
@@ -134,6 +169,18 @@ fn address(octets: &[u8]) -> Option<IpAddr> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn groups_survive_encoding() {
+        let host = IpAddr::from([192, 0, 2, 7]);
+        for count in [0, 1, 300] {
+            let names: Vec<_> = (0..count).map(|number| format!("/Café \"{number}\"")).collect();
+            let client = Client::new(Principal::user("ann").with_groups(&names), host);
+
+            let parsed = parse_client(principal(&client).unwrap(), host).unwrap();
+            assert_eq!(parsed.principal.groups().iter().map(Principal::name).collect::<Vec<_>>(), names);
+        }
+    }
 
     #[test]
     fn principals_and_addresses_survive_encoding() {

@@ -68,6 +68,10 @@ fn new_token(call: &Call, request: &CreateDelegationTokenRequest) -> Result<NewT
     if owner != requester && !call.may(Operation::CreateTokens, ResourceType::User, owner.as_str()) {
         return Err(ErrorCode::DelegationTokenAuthorizationFailed);
     }
+    // A delegation token has no groups, so its holder would escape the ACLs that deny them.
+    if owner == requester && !requester.groups().is_empty() {
+        return Err(ErrorCode::DelegationTokenRequestNotAllowed);
+    }
     let renewers = request.renewers.iter();
     if renewers.clone().map(|one| one.principal_type.len() + one.principal_name.len()).sum::<usize>()
         > RENEWER_BYTES_MAX

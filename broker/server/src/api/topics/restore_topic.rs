@@ -142,22 +142,30 @@ fn new_reader<'a>(request: &TopicRequest, rules: &Authorizer, image: &'a Image) 
     let acls = image.security().acls();
     let mut principals = BTreeSet::from(["User:*"]);
     let mut hosts = BTreeSet::from(["*"]);
+    // Anybody may be in a group that is denied the former name.
+    let mut memberships = BTreeSet::from([Vec::new()]);
     for (_, acl) in acls.iter() {
         let name = acl.pattern.name.as_str();
         if name == "*" || request.name.starts_with(name) || request.former.starts_with(name) {
             principals.insert(&acl.principal);
             hosts.insert(&acl.host);
+            let group =
+                acl.principal.strip_prefix("Group:").filter(|_| acl.permission == acl::Permission::Deny);
+            memberships.extend(group.map(|name| vec![name.to_owned()]));
         }
     }
 
     principals.into_iter().find(|text| {
-        let Ok(principal) = text.parse() else { return false };
-        let may_read = |host, name| {
-            let topic = acl::Resource { resource_type: ResourceType::Topic, name };
-            rules
-                .authorize(acls, acl::Client { principal: &principal, host }, Operation::Read, topic)
-                .is_allowed
-        };
-        hosts.iter().any(|host| may_read(host, &request.name) && !may_read(host, &request.former))
+        let Ok(principal) = text.parse::<klamm_security::Principal>() else { return false };
+        memberships.iter().any(|groups| {
+            let principal = principal.clone().with_groups(groups);
+            let may_read = |host, name| {
+                let topic = acl::Resource { resource_type: ResourceType::Topic, name };
+                rules
+                    .authorize(acls, acl::Client { principal: &principal, host }, Operation::Read, topic)
+                    .is_allowed
+            };
+            hosts.iter().any(|host| may_read(host, &request.name) && !may_read(host, &request.former))
+        })
     })
 }

@@ -68,6 +68,45 @@ async fn tokens_need_the_signature_and_the_claims_of_the_issuer() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn groups_count_only_with_their_claim_and_change_with_the_token() {
+    let issuer = Issuer::start("http");
+    let settings =
+        [("super.users", "Group:admins;User:ANONYMOUS"), ("klamm.oauth.groups.claim.name", "groups")];
+
+    for (settings, has_claim) in [(&settings[..1], false), (&settings[..], true)] {
+        let broker = start(&format!("oauth-groups-{has_claim}"), &issuer.url, settings).await;
+        let mut connection = broker.connect("CLIENTS").await;
+
+        for (group, expected) in [("admins", has_claim), ("guests", false)] {
+            connection.log_in(&holder(&broker, 0, &json!({"groups": [group]}))).await.unwrap();
+            let response = connection.call(&DescribeLogDirsRequest::default()).await.unwrap();
+            assert_eq!(response.error_code == 0, expected, "{group} {has_claim}");
+        }
+        broker.running.stop().await;
+    }
+}
+
+#[tokio::test]
+async fn an_explicit_false_requires_the_issuer_and_the_audience() {
+    let url = format!("{}/keys", Issuer::start("http").url);
+    let listener =
+        [("sasl.enabled.mechanisms", "OAUTHBEARER"), ("sasl.oauthbearer.jwks.endpoint.url", url.as_str())];
+    assert_eq!(settings_error(&listener), "");
+
+    for (prefix, claim) in
+        [("", "issuer"), ("listener.name.a.", "issuer"), ("listener.name.a.oauthbearer.", "audience")]
+    {
+        let waiver = format!("{prefix}sasl.oauthbearer.allow.unverified.{claim}");
+        let expected = format!("sasl.oauthbearer.expected.{claim}");
+        let error = |more: &[(&str, &str)]| settings_error(&[&listener[..], more].concat());
+
+        assert!(error(&[(&waiver, "false")]).ends_with(&expected), "{waiver}");
+        assert_eq!(error(&[(&waiver, "false"), (&expected, "shop")]), "");
+        assert_eq!(error(&[(&waiver, "true")]), "");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn an_unknown_key_is_requested_at_a_limited_rate() {
     let (issuer, began) = (Issuer::start("http"), Instant::now());
     let broker = start("oauth-rotation", &issuer.url, &[]).await;

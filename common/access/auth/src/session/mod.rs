@@ -18,6 +18,7 @@ mod workers;
 pub use accounts::{Accounts, TokenLogin};
 pub use http::{HttpCredentials, HttpLogin};
 pub use logins::{NodeLogin, parse_login};
+pub use oauth::OAuthStatus;
 pub use options::{Options, parse_mechanism};
 pub use settings::{AuthenticationSettingsError, ListenerAuthentication, SaslListener};
 

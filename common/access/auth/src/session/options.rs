@@ -30,6 +30,19 @@ impl Options<'_> {
         value.filter(|value| !value.is_empty())
     }
 
+    /// Returns false if the setting only has its default.
+    pub(super) fn is_set(self, name: &str) -> bool {
+        match self {
+            Options::Listener { layers, listener, .. } => {
+                let of_listener = format!("listener.name.{listener}.{name}").to_lowercase();
+                let names = [name, of_listener.as_str(), &self.full_name(name)].map(Str::from);
+                let all = [layers.broker, layers.all_brokers, layers.file];
+                all.iter().any(|values| names.iter().any(|name| values.contains_key(name)))
+            }
+            Options::Client(pairs) => pairs.contains_key(name),
+        }
+    }
+
     pub(super) fn read<T: FromSetting>(self, key: Key<T>) -> T {
         key.or_default(self.get(key.name))
     }

@@ -1,7 +1,7 @@
 //! The settings of a listener that authenticate its clients.
 
 use super::{
-    Client, Session,
+    Client, OAuthStatus, Session,
     exchange::Server,
     options::{Options, parse_mechanism},
     workers::Workers,
@@ -50,6 +50,15 @@ impl ListenerAuthentication {
         let mapping = MappingRules::parse(&rules).map_err(AuthenticationSettingsError::Mapping)?;
 
         Ok(Self { sasl: sasl.map(Arc::new), mapping })
+    }
+
+    /// Returns `None` unless the listener accepts signed tokens.
+    #[must_use]
+    pub fn oauth_status(&self) -> Option<OAuthStatus> {
+        match &self.sasl.as_ref()?.offers.get(&Mechanism::OAuthBearer)?.server {
+            Server::OAuth(server) => server.status(),
+            _ => None,
+        }
     }
 
     /// The session of a new connection. Without SASL, the subject of the client's certificate is its principal.

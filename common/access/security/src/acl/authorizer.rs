@@ -7,7 +7,7 @@ use std::{collections::BTreeSet, net::IpAddr, sync::Arc};
 /// Settings of the authorizer.
 #[derive(Clone, Debug, Default)]
 pub struct Authorizer {
-    super_users: BTreeSet<Principal>,
+    super_users: BTreeSet<String>,
     allow_everyone_if_no_acl_found: bool,
 }
 
@@ -47,14 +47,16 @@ impl Authorizer {
     pub fn new(super_users: &str, allow_everyone_if_no_acl_found: bool) -> Result<Self, InvalidPrincipal> {
         let names = super_users.split(';').map(str::trim).filter(|name| !name.is_empty());
         Ok(Self {
-            super_users: names.map(str::parse).collect::<Result<_, _>>()?,
+            super_users: names
+                .map(|name| name.parse::<Principal>().map(|_| name.to_owned()))
+                .collect::<Result<_, _>>()?,
             allow_everyone_if_no_acl_found,
         })
     }
 
     #[must_use]
     pub fn is_super_user(&self, principal: &Principal) -> bool {
-        self.super_users.contains(principal)
+        principal.acl_names().any(|name| self.super_users.contains(name))
     }
 
     /// Decides on an operation. An ACL that denies it has precedence over all that allow it.
@@ -70,7 +72,7 @@ impl Authorizer {
             return Decision { is_allowed: true, reason: Reason::SuperUser };
         }
         let mut allowing = None;
-        for principal in [client.principal.as_str(), WILDCARD_PRINCIPAL] {
+        for principal in client.principal.acl_names().chain([WILDCARD_PRINCIPAL]) {
             for acl in acls.applying(principal, resource) {
                 if !acl.matches_host(client.host) || !acl.covers(operation) {
                     continue;

@@ -28,8 +28,8 @@ impl Authorizer {
             return true;
         }
         let (mut allowed, mut denied) = (Names::default(), Names::default());
-        let principals = [client.principal.as_str(), WILDCARD_PRINCIPAL];
-        for acl in principals.into_iter().flat_map(|principal| acls.of_principal(principal)) {
+        let principals = client.principal.acl_names().chain([WILDCARD_PRINCIPAL]);
+        for acl in principals.flat_map(|principal| acls.of_principal(principal)) {
             let concerns_type = acl.pattern.resource_type == resource_type;
             if !concerns_type || !acl.matches_host(client.host) || !acl.names(operation) {
                 continue;

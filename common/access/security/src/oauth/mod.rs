@@ -16,7 +16,7 @@ pub use client::{Grant, TokenRequest, UnsecuredClaims, refusal_code};
 pub use exchange::{Answer, CONFIRMATION, Exchange};
 pub use keys::{InvalidKeySet, KeySet};
 pub use message::Message;
-pub use token::{InvalidToken, Token};
+pub use token::{InvalidToken, Token, read_claim};
 pub use unsecured::{InvalidOption, UnsecuredValidator};
 pub use validator::Validator;
 

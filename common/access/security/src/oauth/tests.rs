@@ -258,7 +258,13 @@ fn messages_carry_token_and_extensions() {
 }
 
 fn alice(_: &str) -> Result<Token, InvalidToken> {
-    Ok(Token { user: "alice".to_owned(), expires_at: NOW, issued_at: None, scopes: [].into() })
+    Ok(Token {
+        user: "alice".to_owned(),
+        expires_at: NOW,
+        issued_at: None,
+        scopes: [].into(),
+        groups: vec![],
+    })
 }
 
 #[test]
@@ -285,4 +291,21 @@ fn the_authorization_id_is_the_principal() {
     };
     check("alice", true);
     check("bob", false);
+}
+
+#[test]
+fn groups_come_only_from_the_configured_claim() {
+    let check = |name: Option<&str>, claims: Value, expected: Option<&str>| {
+        let groups = super::token::groups(claims.as_object().unwrap(), name);
+        assert_eq!(groups.ok().map(|all| all.join("|")).as_deref(), expected, "{claims}");
+    };
+
+    check(None, json!({"groups": ["a"]}), Some(""));
+    check(Some("groups"), json!({}), Some(""));
+    check(Some("groups"), json!({"groups": ["/a", "b c"]}), Some("/a|b c"));
+    check(Some("groups"), json!({"groups": "a, b"}), Some("a, b"));
+    check(Some("realm.roles"), json!({"realm": {"roles": ["a"]}}), Some("a"));
+    check(Some("https://shop.example/groups"), json!({"https://shop.example/groups": ["a"]}), Some("a"));
+    check(Some("groups"), json!({"groups": ["a", 1]}), None);
+    check(Some("groups"), json!({"_claim_names": {"groups": "source"}}), None);
 }

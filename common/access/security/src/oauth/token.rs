@@ -23,6 +23,7 @@ pub struct Token {
     pub expires_at: Wall,
     pub issued_at: Option<Wall>,
     pub scopes: BTreeSet<String>,
+    pub groups: Vec<String>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -86,6 +87,33 @@ impl<'a> Parts<'a> {
             signature: BASE64.decode(signature).ok()?,
         })
     }
+}
+
+/// Returns a claim that is text. It does not validate the token.
+#[must_use]
+pub fn read_claim(token: &str, name: &str) -> Option<String> {
+    Some(Parts::parse(token).ok()?.claims.get(name)?.as_str()?.trim().to_owned())
+}
+
+/// Returns the groups in a claim: a text or a list of texts. If no claim has the name, its dots lead into objects.
+///
+/// Groups that cannot be read make the token invalid, because its holder would escape the ACLs that deny them.
+pub(super) fn groups(claims: &Map<String, Value>, name: Option<&str>) -> Result<Vec<String>, InvalidToken> {
+    let Some(name) = name else { return Ok(Vec::new()) };
+    let nested = || {
+        let (first, rest) = name.split_once('.')?;
+        rest.split('.').try_fold(claims.get(first)?, |object, key| object.get(key))
+    };
+
+    // OpenID Connect Core 5.6.2. Microsoft Entra ID sends this in place of more than 200 groups.
+    let is_elsewhere = claims.get("_claim_names").is_some_and(|names| names.get(name).is_some());
+    let groups = match claims.get(name).or_else(nested) {
+        None | Some(Value::Null) if !is_elsewhere => Some(Vec::new()),
+        Some(Value::String(one)) => Some(vec![one.clone()]),
+        Some(Value::Array(all)) => all.iter().map(|one| one.as_str().map(str::to_owned)).collect(),
+        _ => None,
+    };
+    groups.ok_or_else(|| InvalidToken::claim(name))
 }
 
 fn object(part: &str) -> Option<Map<String, Value>> {

@@ -58,7 +58,7 @@ impl UnsecuredValidator {
         if !self.required_scopes.iter().all(|scope| scopes.contains(scope)) {
             return Err(InvalidToken::MissingScope { required: self.required_scopes.clone() });
         }
-        Ok(Token { user: user.to_owned(), expires_at, issued_at, scopes })
+        Ok(Token { user: user.to_owned(), expires_at, issued_at, scopes, groups: Vec::new() })
     }
 
     fn check_times(

@@ -1,6 +1,9 @@
 //! Validation of signed tokens (KIP-768).
 
-use super::{InvalidToken, KeySet, Token, token::Parts};
+use super::{
+    InvalidToken, KeySet, Token,
+    token::{Parts, groups},
+};
 use klamm_types::Wall;
 use serde_json::{Map, Value};
 use std::collections::BTreeSet;
@@ -18,6 +21,8 @@ pub struct Validator {
     pub scope_claim: String,
     /// `sub.claim.name`.
     pub user_claim: String,
+    /// `klamm.oauth.groups.claim.name`.
+    pub groups_claim: Option<String>,
     /// `clock.skew.seconds`.
     pub clock_skew_seconds: u32,
 }
@@ -30,6 +35,7 @@ impl Default for Validator {
             issuer: None,
             scope_claim: "scope".to_owned(),
             user_claim: "sub".to_owned(),
+            groups_claim: None,
             clock_skew_seconds: 30,
         }
     }
@@ -50,6 +56,7 @@ impl Validator {
             expires_at: Wall(expires.saturating_mul(1000)),
             issued_at: Some(Wall(issued.saturating_mul(1000))),
             scopes: self.scopes(claims).ok_or_else(|| InvalidToken::claim(&self.scope_claim))?,
+            groups: groups(claims, self.groups_claim.as_deref())?,
         })
     }
 

@@ -7,7 +7,7 @@ use crate::{
     Subject,
     text::{count, time},
 };
-use klamm_evidence::ListenerCertificate;
+use klamm_evidence::{ListenerCertificate, OAuthListener, UnmatchedPrincipal};
 use std::time::Duration;
 
 pub(super) const RULES: &[Rule] = &[
@@ -37,6 +37,59 @@ pub(super) const RULES: &[Rule] = &[
             },
         ],
         check: certificate_expiry,
+    },
+    Rule {
+        name: "oauth-keys",
+        title: "The keys of the OAuth issuer cannot be read",
+        effect: "A broker refuses each token that is signed with a key that it does not have.",
+        reports: "A listener whose last request for the keys (JWKS) has failed. Critical: it has had no keys since its \
+                  start. Klamm only.",
+        cause: Some(Component::Authentication.rank(108)),
+        alerts: &[
+            Alert {
+                name: "OAuthKeysMissing",
+                severity: Critical,
+                minutes: 1,
+                query: None,
+                runbook: "`klamm doctor` and the log have the error. Make `sasl.oauthbearer.jwks.endpoint.url` \
+                          reachable from the broker, which keeps trying.",
+            },
+            Alert {
+                name: "OAuthKeysStale",
+                severity: Warning,
+                minutes: 15,
+                query: None,
+                runbook: "Proceed as for `KlammOAuthKeysMissing`. Restart no broker until then: it would lose its \
+                          keys.",
+            },
+        ],
+        check: oauth_keys,
+    },
+    Rule {
+        name: "oauth-issuer",
+        title: "An OAuth listener accepts any issuer",
+        effect: "If the provider signs the tokens of other tenants with the same keys, they can log in as any user.",
+        reports: "A listener with neither `sasl.oauthbearer.expected.issuer` nor \
+                  `sasl.oauthbearer.allow.unverified.issuer=true`. Klamm only.",
+        cause: Some(Component::Authentication.rank(212)),
+        alerts: &[Alert {
+            name: "OAuthIssuerUnchecked",
+            severity: Warning,
+            minutes: 15,
+            query: None,
+            runbook: "Set the [expected issuer](../guides/authentication.md#oauth), and restart the broker.",
+        }],
+        check: oauth_issuer,
+    },
+    Rule {
+        name: "acl-matches-nobody",
+        title: "An ACL matches nobody",
+        effect: "It grants or denies nothing to the clients that it was meant for.",
+        reports: "A principal of another type than `User` and `Group`, one with a pattern such as `User:app-*`, or a \
+                  group without `klamm.oauth.groups.claim.name`. Warning: the ACL is a Deny. Klamm only.",
+        cause: None,
+        alerts: &[],
+        check: unmatched_acls,
     },
     Rule {
         name: "authentication-failures",
@@ -115,6 +168,50 @@ fn certificate_expiry(check: &mut Check<'_>) {
                 "Replace it. The broker reloads its keystore without a restart, and logs why if it cannot.";
             check.report(severity, Subject::Broker(id), evidence, change);
         }
+    }
+}
+
+fn oauth_keys(check: &mut Check<'_>) {
+    for (id, vitals) in check.vitals() {
+        for OAuthListener { name, has_keys, keys_error, .. } in &vitals.oauth_listeners {
+            let Some(error) = keys_error else { continue };
+            let (severity, state) = if *has_keys { (Warning, "cannot refresh") } else { (Critical, "lacks") };
+            check.fail(
+                severity,
+                format!("the listener {name} of broker {id} {state} the OAuth issuer's keys"),
+            );
+
+            let change = "Make the issuer reachable from the broker, or correct the URL. Until then, restart no \
+                          broker that has the keys.";
+            check.report(severity, Subject::Broker(id), format!("The last request failed: {error}."), change);
+        }
+    }
+}
+
+fn oauth_issuer(check: &mut Check<'_>) {
+    for (id, vitals) in check.vitals() {
+        for OAuthListener { name, .. } in vitals.oauth_listeners.iter().filter(|one| one.lacks_issuer) {
+            check.fail(Warning, format!("the listener {name} of broker {id} accepts tokens of any issuer"));
+
+            let evidence = format!("The listener {name} has no sasl.oauthbearer.expected.issuer.");
+            let change = "Set it to the claim iss of your tokens. If only your own issuers have these keys, \
+                          sasl.oauthbearer.allow.unverified.issuer=true ends this warning.";
+            check.report(Warning, Subject::Broker(id), evidence, change);
+        }
+    }
+}
+
+fn unmatched_acls(check: &mut Check<'_>) {
+    let of_brokers = check.vitals().into_iter().map(|(_, vitals)| &vitals.unmatched_principals);
+    let longest = of_brokers.max_by_key(|all| all.len());
+
+    for UnmatchedPrincipal { principal, is_denied, reason } in longest.into_iter().flatten() {
+        let (severity, kind) = if *is_denied { (Warning, "A Deny") } else { (Hint, "An Allow") };
+        let evidence = format!("{kind} names {principal}, but {reason}.");
+
+        let change =
+            "Replace the ACL by one for User:NAME, or for Group:NAME on a listener that reads groups.";
+        check.report(severity, Subject::Cluster, evidence, change);
     }
 }
 

@@ -2,7 +2,7 @@
 
 use super::{tests::healthy, *};
 use crate::OPERATOR_ALERTS;
-use klamm_evidence::{ListenerCertificate, Probe, ProbeResult, ProbeTarget};
+use klamm_evidence::{ListenerCertificate, OAuthListener, Probe, ProbeResult, ProbeTarget};
 use std::collections::BTreeSet;
 
 const DAY: i64 = 86_400;
@@ -47,6 +47,20 @@ fn released_alerts_keep_their_names() {
                     TransactionalIdsNearLimit OrphanTransactionsAborted BackupOld BucketFails CompactionFails \
                     CompactionHeldBack TelemetryDropped OperatorWithoutLeader ReconciliationsFail";
     assert_eq!(released.split(' ').find(|name| !names.contains(name)), None);
+}
+
+#[test]
+fn an_oauth_listener_needs_keys_and_an_issuer() {
+    for (has_keys, error, lacks_issuer, status, raised) in [
+        (true, None, false, "Healthy", &[][..]),
+        (true, None, true, "Degraded", &[("oauth-issuer", "warning")]),
+        (true, Some("timed out"), false, "Degraded", &[("oauth-keys", "warning")]),
+        (false, Some("timed out"), false, "Failing", &[("oauth-keys", "critical")]),
+    ] {
+        let listener =
+            OAuthListener { name: "A".into(), has_keys, keys_error: error.map(String::from), lacks_issuer };
+        check(|vitals| vitals.oauth_listeners = vec![listener.clone()], status, raised);
+    }
 }
 
 #[test]

@@ -30,6 +30,9 @@ const SERVER_HANDLERS: &[&str] = &[
 ];
 
 pub(super) const OAUTH: &[ConfigDef] = &[
+unset("klamm.oauth.groups.claim.name", Kind::String, Any,
+        "Claim of a signed token whose values match ACLs and super users of the form Group:NAME. Dots lead into a \
+         nested claim, as in realm_access.roles.").per_listener(),
 unset("sasl.login.callback.handler.class", Kind::Class, Any, "Kafka needs it for sasl.oauthbearer.token.endpoint.url.").only(LOGIN_HANDLERS, NO_CLASSES).per_listener(),
 unset("sasl.server.callback.handler.class", Kind::Class, Any,
         "For OAUTHBEARER it requires signed tokens, and therefore sasl.oauthbearer.jwks.endpoint.url.")
@@ -38,9 +41,11 @@ unset("sasl.login.connect.timeout.ms", Kind::Int, Any, "Longest wait for a conne
 unset("sasl.login.read.timeout.ms", Kind::Int, Any, "Longest wait for a response of the issuer of OAuth tokens. Without a value it is 10 s.").per_listener(),
 double("sasl.login.refresh.window.factor", "0.8", Any, "Part of the lifetime of this broker's OAuth token after which it requests a new one.").per_listener(),
 flag("sasl.oauthbearer.allow.unverified.audience", "false",
-        "Accepts tokens with any audience if sasl.oauthbearer.expected.audience is empty.").per_listener(),
-unused("sasl.oauthbearer.allow.unverified.issuer", Kind::Boolean, Some("false"), Any,
-        "without sasl.oauthbearer.expected.issuer, tokens of any issuer are accepted").per_listener(),
+        "Accepts tokens with any audience if sasl.oauthbearer.expected.audience is empty. If false is set, a \
+         listener without an expected audience does not start.").per_listener(),
+flag("sasl.oauthbearer.allow.unverified.issuer", "false",
+        "Permits a listener without sasl.oauthbearer.expected.issuer. If false is set, such a listener does not \
+         start. If nothing is set, it accepts any issuer and fails a health check.").per_listener(),
 text("sasl.oauthbearer.assertion.algorithm", "RS256", OneOfAnyCase(&["ES256", "RS256"]),
         "Signature of this broker's assertions.").per_listener(),
 unset("sasl.oauthbearer.assertion.claim.aud", Kind::String, Any, "Audience of an assertion.").per_listener(),

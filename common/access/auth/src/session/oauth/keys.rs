@@ -18,15 +18,23 @@ const FILE_INTERVAL: Duration = Duration::from_secs(5);
 /// The longest wait of a login for new keys.
 const WAIT_MAX: Duration = Duration::from_secs(5);
 
+#[derive(Clone, Default)]
+pub struct Fetched {
+    /// The keys of the last attempt that has succeeded.
+    pub keys: Option<Arc<KeySet>>,
+    /// The error of the last attempt.
+    pub error: Option<String>,
+}
+
 pub struct IssuerKeys {
-    keys: watch::Receiver<Arc<KeySet>>,
+    keys: watch::Receiver<Fetched>,
     wanted: Arc<Notify>,
 }
 
 struct Refresher {
     world: World,
     endpoint: Endpoint,
-    keys: watch::Sender<Arc<KeySet>>,
+    keys: watch::Sender<Fetched>,
     wanted: Arc<Notify>,
     interval: Duration,
     backoff: Backoff,
@@ -38,12 +46,12 @@ impl IssuerKeys {
         let duration =
             |key| Some(options.read::<Duration>(key)).filter(|time| !time.is_zero()).unwrap_or(INTERVAL_MIN);
         let (mut first, mut interval) =
-            (Arc::default(), duration(keys::SASL_OAUTHBEARER_JWKS_ENDPOINT_REFRESH_MS));
+            (Fetched::default(), duration(keys::SASL_OAUTHBEARER_JWKS_ENDPOINT_REFRESH_MS));
         if let Some(path) = endpoint.file() {
-            first = parse(
+            first.keys = Some(parse(
                 &endpoint,
                 &read_text(world.disk.as_ref(), path).map_err(|error| endpoint.error(error))?,
-            )?;
+            )?);
             interval = interval.min(FILE_INTERVAL);
         }
         let ((sender, keys), wanted) = (watch::channel(first), Arc::new(Notify::new()));
@@ -69,8 +77,8 @@ impl IssuerKeys {
         Ok(Self { keys, wanted })
     }
 
-    pub fn present(&self) -> Arc<KeySet> {
-        Arc::clone(&self.keys.borrow())
+    pub fn present(&self) -> Fetched {
+        self.keys.borrow().clone()
     }
 
     /// Requests the keys again, and waits for the end of the next attempt.
@@ -88,7 +96,7 @@ impl Refresher {
         loop {
             match self.endpoint.fetch(world, None).await.and_then(|text| parse(&self.endpoint, &text)) {
                 Ok(keys) => {
-                    self.keys.send_replace(keys);
+                    self.keys.send_replace(Fetched { keys: Some(keys), error: None });
                     backoff.reset();
                     let next = world.clock.now().mono.plus(self.interval);
                     world.sleep(INTERVAL_MIN.min(self.interval)).await;
@@ -96,7 +104,7 @@ impl Refresher {
                 }
                 Err(error) => {
                     tracing::warn!(%error, "the issuer's keys cannot be read; the present ones stay in use");
-                    self.keys.send_modify(|_| {}); // ends the wait of logins
+                    self.keys.send_modify(|fetched| fetched.error = Some(error)); // also ends the wait of logins
                     world.sleep(backoff.next_pause()).await;
                 }
             }

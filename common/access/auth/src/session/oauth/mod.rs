@@ -8,3 +8,4 @@ mod server;
 
 pub(super) use client::OAuthClient;
 pub(super) use server::OAuthServer;
+pub use server::OAuthStatus;

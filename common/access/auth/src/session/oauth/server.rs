@@ -7,7 +7,7 @@ use crate::session::{
     workers::Workers,
 };
 use klamm_security::{
-    AuthenticationError,
+    AuthenticationError, Principal,
     oauth::{self, Answer, InvalidToken, Token, UnsecuredValidator, Validator},
 };
 use klamm_settings::{elements, keys};
@@ -19,6 +19,17 @@ const KEYS_URL: &str = keys::SASL_OAUTHBEARER_JWKS_ENDPOINT_URL.name;
 pub struct OAuthServer {
     world: World,
     validation: Validation,
+    allows_any_issuer: bool,
+}
+
+/// The facts about a listener with signed tokens that readiness and the health checks need.
+pub struct OAuthStatus {
+    pub has_keys: bool,
+    /// The reason why the last request for the keys has failed.
+    pub keys_error: Option<String>,
+    /// Tokens of any issuer are accepted, and no setting says that this is intended.
+    pub lacks_issuer: bool,
+    pub has_groups: bool,
 }
 
 enum Validation {
@@ -30,11 +41,25 @@ impl OAuthServer {
     pub fn new(world: &World, options: Options<'_>) -> Result<Self, String> {
         let validation = match Endpoint::of(options, KEYS_URL)? {
             Some(endpoint) => {
+                check_expectations(options)?;
                 Validation::Signed(validator(options), IssuerKeys::start(world, endpoint, options)?)
             }
             None => Validation::Unsecured(unsecured_validator(options)?),
         };
-        Ok(Self { world: world.clone(), validation })
+        let allows_any_issuer = options.read(keys::SASL_OAUTHBEARER_ALLOW_UNVERIFIED_ISSUER);
+        Ok(Self { world: world.clone(), validation, allows_any_issuer })
+    }
+
+    pub fn status(&self) -> Option<OAuthStatus> {
+        let Validation::Signed(validator, keys) = &self.validation else { return None };
+        let fetched = keys.present();
+
+        Some(OAuthStatus {
+            has_keys: fetched.keys.is_some(),
+            keys_error: fetched.error,
+            lacks_issuer: validator.issuer.is_none() && !self.allows_any_issuer,
+            has_groups: validator.groups_claim.is_some(),
+        })
     }
 
     pub(in crate::session) async fn handle(
@@ -59,6 +84,7 @@ impl OAuthServer {
         Ok(match received {
             (Answer::Accepted { token, .. }, _) => Step::Done(
                 Identity {
+                    principal: Principal::user(&token.user).with_groups(&token.groups),
                     expires: Some(self.world.clock.now().mono.plus(self.lifetime(&token))),
                     ..Identity::user(&token.user)
                 },
@@ -74,7 +100,9 @@ impl OAuthServer {
     fn validate(&self, token: &str) -> Result<Token, InvalidToken> {
         let now = self.world.clock.system_time();
         match &self.validation {
-            Validation::Signed(validator, keys) => validator.validate(token, &keys.present(), now),
+            Validation::Signed(validator, keys) => {
+                validator.validate(token, &keys.present().keys.unwrap_or_default(), now)
+            }
             Validation::Unsecured(validator) => validator.validate(token, now),
         }
     }
@@ -84,6 +112,20 @@ impl OAuthServer {
         let millis = token.expires_at.0.saturating_sub(self.world.clock.system_time().0);
         Duration::from_millis(millis.max(1000).unsigned_abs())
     }
+}
+
+/// Kafka 4.4 also refuses these by default. Released listeners without an expected issuer or audience must still start.
+fn check_expectations(options: Options<'_>) -> Result<(), String> {
+    for (expected, waiver) in [
+        (keys::SASL_OAUTHBEARER_EXPECTED_ISSUER.name, keys::SASL_OAUTHBEARER_ALLOW_UNVERIFIED_ISSUER),
+        (keys::SASL_OAUTHBEARER_EXPECTED_AUDIENCE.name, keys::SASL_OAUTHBEARER_ALLOW_UNVERIFIED_AUDIENCE),
+    ] {
+        let name = waiver.name;
+        if options.get(expected).is_none() && options.is_set(name) && !options.read(waiver) {
+            return Err(format!("{name}=false needs {}", options.full_name(expected)));
+        }
+    }
+    Ok(())
 }
 
 fn validator(options: Options<'_>) -> Validator {
@@ -96,6 +138,7 @@ fn validator(options: Options<'_>) -> Validator {
         issuer: text(keys::SASL_OAUTHBEARER_EXPECTED_ISSUER.name),
         scope_claim: text(keys::SASL_OAUTHBEARER_SCOPE_CLAIM_NAME.name).unwrap_or(default.scope_claim),
         user_claim: text(keys::SASL_OAUTHBEARER_SUB_CLAIM_NAME.name).unwrap_or(default.user_claim),
+        groups_claim: text(keys::KLAMM_OAUTH_GROUPS_CLAIM_NAME.name),
         clock_skew_seconds: options.read(keys::SASL_OAUTHBEARER_CLOCK_SKEW_SECONDS),
     }
 }

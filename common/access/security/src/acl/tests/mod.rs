@@ -1,6 +1,7 @@
 mod by_type;
 mod decisions;
 mod filters;
+mod groups;
 mod index;
 mod kafka;
 mod networks;
