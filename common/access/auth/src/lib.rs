@@ -7,6 +7,7 @@
 mod client_settings;
 pub mod client_tls;
 pub mod providers;
+pub mod registry_login;
 pub mod session;
 pub mod tls;
 

@@ -19,7 +19,7 @@ pub use connection::{ClientError, Connection, DETACHED_API_KEY, SOFTWARE_NAME, c
 pub use klamm_net::tls::TlsConnector;
 pub use klamm_private::{RegistryCall, RegistryReply};
 pub use klamm_security::Mechanism;
-pub use login::{Login, SaslChannel, SaslClient};
+pub use login::{Login, SaslChannel, SaslClient, TokenSource};
 pub use pool::{Pool, RETRY_AFTER};
 pub use private::{if_supported, required};
 pub use settings::Settings;

@@ -3,7 +3,7 @@
 use crate::{ClientError, Connection, connection::check_error_code};
 use klamm_protocol::{SaslAuthenticateRequest, SaslHandshakeRequest};
 use klamm_security::{
-    AuthenticationError, Mechanism, Secret, plain,
+    AuthenticationError, Mechanism, Secret, oauth, plain,
     scram::{self, nonce},
 };
 use klamm_types::{Bytes, Mono, Str};
@@ -23,6 +23,26 @@ pub trait SaslClient: Debug + Send + Sync {
 
     /// Exchanges all messages of one login.
     fn exchange<'a>(&'a self, channel: &'a mut SaslChannel<'_>) -> BoxFuture<'a, Result<(), ClientError>>;
+
+    /// Returns `None` unless the mechanism is OAUTHBEARER.
+    fn bearer_token<'a>(
+        &'a self,
+        _world: &'a World,
+    ) -> Option<BoxFuture<'a, Result<Secret<String>, ClientError>>> {
+        None
+    }
+}
+
+/// Supplies a valid OAuth token for each authentication.
+pub trait TokenSource: Debug + Send + Sync {
+    fn token(&self) -> BoxFuture<'_, Result<Secret<String>, ClientError>>;
+}
+
+/// A token that is never renewed.
+impl TokenSource for Secret<String> {
+    fn token(&self) -> BoxFuture<'_, Result<Secret<String>, ClientError>> {
+        Box::pin(std::future::ready(Ok(self.clone())))
+    }
 }
 
 /// A connection during a login.
@@ -58,6 +78,49 @@ impl Login {
     pub fn delegation_token(mechanism: scram::Mechanism, id: &str, hmac: &str) -> Self {
         let (user, password) = (id.to_owned(), Secret::new(hmac.to_owned()));
         Self::new(Password { mechanism: Mechanism::Scram(mechanism), user, password, is_token: true })
+    }
+
+    /// A login with OAUTHBEARER.
+    #[must_use]
+    pub fn bearer(source: Arc<dyn TokenSource>) -> Self {
+        Self::new(source)
+    }
+
+    /// Returns the current token of a login with OAUTHBEARER, for the header `Authorization` of HTTP.
+    pub fn bearer_token<'a>(
+        &'a self,
+        world: &'a World,
+    ) -> BoxFuture<'a, Result<Option<String>, ClientError>> {
+        Box::pin(async move {
+            let Some(token) = self.0.bearer_token(world) else { return Ok(None) };
+            Ok(Some(token.await?.expose().clone()))
+        })
+    }
+}
+
+impl SaslClient for Arc<dyn TokenSource> {
+    fn mechanism(&self) -> Mechanism {
+        Mechanism::OAuthBearer
+    }
+
+    fn exchange<'a>(&'a self, channel: &'a mut SaslChannel<'_>) -> BoxFuture<'a, Result<(), ClientError>> {
+        Box::pin(async move {
+            let token = self.token().await?;
+            let message = oauth::Message { token, authorization_id: None, extensions: Default::default() };
+            if channel.send(message.write().into()).await?.is_empty() {
+                return Ok(());
+            }
+
+            channel.send(Bytes::from_static(oauth::CONFIRMATION)).await?;
+            Err(ClientError::Login("the broker has refused the token".to_owned()))
+        })
+    }
+
+    fn bearer_token<'a>(
+        &'a self,
+        _world: &'a World,
+    ) -> Option<BoxFuture<'a, Result<Secret<String>, ClientError>>> {
+        Some(self.token())
     }
 }
 

@@ -73,6 +73,13 @@ impl SaslClient for OAuthClient {
         Mechanism::OAuthBearer
     }
 
+    fn bearer_token<'a>(
+        &'a self,
+        world: &'a World,
+    ) -> Option<BoxFuture<'a, Result<Secret<String>, ClientError>>> {
+        Some(Box::pin(async move { self.token(world).await.map_err(ClientError::Login) }))
+    }
+
     fn exchange<'a>(&'a self, channel: &'a mut SaslChannel<'_>) -> BoxFuture<'a, Result<(), ClientError>> {
         Box::pin(async move {
             let world = channel.world();
