@@ -1,7 +1,8 @@
 //! The requests of the REST API. One about something that does not exist fails with 404: see [`crate::optional`].
 
 use crate::{
-    Call, Client, Connector, Definition, Expand, Info, Plugin, Settings, Status, Table, Target, Validation,
+    About, Call, Client, Connector, Definition, Expand, Info, Plugin, Settings, Status, Table, Target,
+    Validation,
 };
 use klamm_http::Method;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
@@ -23,6 +24,10 @@ impl Client {
     /// Succeeds when the worker is ready for requests.
     pub fn check_health(&self) -> Call<'_, ()> {
         self.tell(Method::GET, "/health".to_owned(), None)
+    }
+
+    pub fn about(&self) -> Call<'_, About> {
+        self.get("/".to_owned())
     }
 
     /// Returns the connectors by their names.

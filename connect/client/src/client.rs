@@ -2,13 +2,20 @@
 
 use crate::{Call, Error};
 use klamm_http::{
-    Method,
-    client::{self as http, BaseUrl, Reply, Rules},
+    Method, StatusCode,
+    client::{self as http, BaseUrl, Credentials, Reply, Rules},
     header::{ACCEPT, CONTENT_TYPE},
 };
+use klamm_security::redaction::DIGESTS_HEADER;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
-use std::time::Duration;
+use std::{
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::Duration,
+};
 
 const JSON: &str = "application/json";
 
@@ -23,6 +30,9 @@ pub struct Options {
     pub write_max: Duration,
 }
 
+/// Is called for each request, because a token can expire while a command runs.
+pub type Login = Arc<dyn Fn() -> Call<'static, Credentials> + Send + Sync>;
+
 #[derive(Clone)]
 pub struct Client {
     workers: Vec<BaseUrl>,
@@ -31,6 +41,9 @@ pub struct Client {
     writer: http::Client,
     read_max: Duration,
     write_max: Duration,
+    login: Option<Login>,
+    /// True once a worker has asked for credentials.
+    is_challenged: Arc<AtomicBool>,
 }
 
 impl Client {
@@ -39,7 +52,32 @@ impl Client {
         let Options { rules, read_max, write_max } = options;
         let reader = http::Client::new(rules.clone());
         let writer = http::Client::new(Rules { redirects_max: 0, ..rules });
-        Self { workers, reader, writer, read_max, write_max }
+        Self { workers, reader, writer, read_max, write_max, login: None, is_challenged: Arc::default() }
+    }
+
+    /// The credentials go only to a worker that asks for some. Those in its URL take precedence.
+    #[must_use]
+    pub fn with_login(self, login: Option<Login>) -> Self {
+        Self { login, ..self }
+    }
+
+    /// Like [`Client::with_login`], for credentials that do not change.
+    #[must_use]
+    pub fn with_credentials(self, credentials: Option<Credentials>) -> Self {
+        let Some(credentials) = credentials else { return self };
+        self.with_login(Some(Arc::new(move || Box::pin(std::future::ready(Ok(credentials.clone()))))))
+    }
+
+    /// True if this client has credentials, and all its requests so far were without any.
+    pub fn has_unused_login(&self) -> bool {
+        self.login.is_some()
+            && !self.is_challenged.load(Ordering::Relaxed)
+            && !self.workers.iter().any(BaseUrl::has_credentials)
+    }
+
+    /// The addresses of the workers, without credentials.
+    pub fn address(&self) -> String {
+        Vec::from_iter(self.workers.iter().map(BaseUrl::to_string)).join(",")
     }
 
     /// A client of one worker, with the limits of the command line.
@@ -93,15 +131,44 @@ impl Client {
         accept: &str,
         body: Option<Value>,
     ) -> Result<(&BaseUrl, Reply), Error> {
+        let Some(login) = &self.login else {
+            return self.send_as(None, method, target, accept, body.as_ref()).await;
+        };
+
+        if !self.is_challenged.load(Ordering::Relaxed) {
+            match self.send_as(None, method.clone(), target, accept, body.as_ref()).await {
+                Err(Error::Refused { status, .. }) if status == StatusCode::UNAUTHORIZED.as_u16() => {
+                    self.is_challenged.store(true, Ordering::Relaxed);
+                }
+                answer => return answer,
+            }
+        }
+        let credentials = login().await?;
+        self.send_as(Some(&credentials), method, target, accept, body.as_ref()).await
+    }
+
+    async fn send_as(
+        &self,
+        credentials: Option<&Credentials>,
+        method: Method,
+        target: &str,
+        accept: &str,
+        body: Option<&Value>,
+    ) -> Result<(&BaseUrl, Reply), Error> {
         let is_read = method == Method::GET;
         let http = if is_read { &self.reader } else { &self.writer };
         let limit = if is_read { self.read_max } else { self.write_max };
 
         let mut failure = Error::NoWorker;
         for worker in &self.workers {
-            let mut request = http.request_to(method.clone(), worker, target).map_err(Error::Invalid)?;
-            request = request.header(ACCEPT, accept).header(CONTENT_TYPE, JSON).timeout(limit);
-            if let Some(body) = &body {
+            let url = worker.clone().or_credentials(credentials);
+            let mut request = http.request_to(method.clone(), &url, target).map_err(Error::Invalid)?;
+            request = request
+                .header(ACCEPT, accept)
+                .header(CONTENT_TYPE, JSON)
+                .header(DIGESTS_HEADER, "true")
+                .timeout(limit);
+            if let Some(body) = body {
                 request = request.body(body.to_string());
             }
 

@@ -13,6 +13,9 @@ pub enum Error {
     Timeout(Duration),
     #[error("no worker is ready")]
     NoWorker,
+    /// The worker asks for credentials, and the client cannot get its token.
+    #[error("{0}")]
+    Login(String),
     /// The answer has an unknown format.
     #[error("{url} is not the REST API of a worker")]
     Foreign { url: String },

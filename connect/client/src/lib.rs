@@ -8,11 +8,12 @@ mod client;
 mod error;
 mod types;
 
-pub use client::{Client, Options};
+pub use client::{Client, Login, Options};
 pub use error::{Error, optional};
+pub use klamm_http::client::Credentials;
 pub use types::{
-    CheckedSetting, CheckedValue, Connector, Definition, Expand, Info, Plugin, Settings, State, Status,
-    Table, Target, TaskId, Validation,
+    About, CheckedSetting, CheckedValue, Connector, Definition, Expand, Info, Plugin, Settings, State,
+    Status, Table, Target, TaskId, Validation,
 };
 
 pub type Call<'a, T> = futures::future::BoxFuture<'a, Result<T, Error>>;

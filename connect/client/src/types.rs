@@ -6,6 +6,15 @@ use std::collections::BTreeMap;
 
 pub type Settings = BTreeMap<String, String>;
 
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default)]
+pub struct About {
+    /// Only the native worker has it.
+    pub worker: Option<String>,
+    /// True if the worker has credentials for Kafka, and nobody has decided who may use its API.
+    pub lacks_authentication: bool,
+}
+
 /// The parts of a [`Connector`] in a list. Java's worker leaves out a connector that lacks one of them, and a new
 /// connector has no status. So only a list with `Info` proves that a connector does not exist.
 #[derive(Clone, Copy, Debug)]
@@ -35,7 +44,8 @@ pub struct Connector {
 #[derive(Clone, Default, Deserialize)]
 #[serde(default)]
 pub struct Info {
-    /// A setting that is null in Java's worker is empty here.
+    /// A setting that is null in Java's worker is empty here. A worker with authentication masks secrets, so
+    /// compare with `klamm_security::redaction::stands_for`.
     #[serde(deserialize_with = "settings")]
     pub config: Settings,
     #[serde(deserialize_with = "or_default")]
@@ -141,7 +151,7 @@ pub struct CheckedSetting {
 #[serde(default)]
 pub struct CheckedValue {
     pub name: Option<String>,
-    /// The worker has resolved the references to providers in it.
+    /// Java's worker has resolved the references to providers in it.
     pub value: Option<String>,
     #[serde(deserialize_with = "messages")]
     pub errors: Vec<String>,

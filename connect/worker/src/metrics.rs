@@ -273,6 +273,7 @@ fn render_states(worker: &Worker) -> String {
 fn check_health(worker: &Worker) -> Advice {
     let jobs = Vec::from_iter(worker.reports.borrow().jobs.clone());
     let mut connect = Connect { has_worker: true, ..Connect::default() };
+    connect.open_workers.extend(worker.settings.lacks_authentication().then(|| worker.id.clone()));
 
     // It has given up its jobs, so none of them can show the outage.
     if *worker.health.borrow() == Health::Isolated {

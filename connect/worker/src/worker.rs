@@ -4,6 +4,7 @@ use crate::{
     Loggers,
     check::java_only,
     metrics::Metrics,
+    rest::Callers,
     settings::{CONFIG_STORAGE, OFFSET_FILE, OFFSET_STORAGE, STATUS_STORAGE, WorkerSettings, clients},
     status::Reports,
     store::{ConnectorOffsets, InternalTopic, OffsetStore, Store},
@@ -71,6 +72,7 @@ pub struct Worker {
     pub metrics: Metrics,
     pub memory: MemoryBudget,
     pub loggers: Loggers,
+    pub callers: Callers,
     pub health: watch::Sender<Health>,
     /// A request holds it from its look at `configs` to its write.
     pub editing: Mutex<()>,
@@ -113,6 +115,7 @@ impl Worker {
             memory: MemoryBudget::new(settings.memory_bytes()),
             health: watch::Sender::new(Health::Starting),
             editing: Mutex::default(),
+            callers: Callers::default(),
             id,
             settings,
             plugins,

@@ -16,7 +16,6 @@ pub mod export;
 pub mod filter;
 pub mod flow;
 pub mod form;
-pub mod guard;
 pub mod json;
 pub mod resend;
 pub mod search;

@@ -16,12 +16,8 @@ use hyper::{
     header::{self, HeaderValue},
     http::request::Parts,
 };
-use klamm_console_core::{
-    base::Base,
-    form::Form,
-    guard::{self, Purpose, Sender},
-    text, url,
-};
+use klamm_console_core::{base::Base, form::Form, text, url};
+use klamm_http::guard::{self, Purpose, Sender};
 use std::sync::Arc;
 use tower_service::Service;
 
@@ -54,7 +50,7 @@ pub async fn answer(console: Arc<Console>, request: Request<Incoming>) -> Respon
     }
 
     let mut response =
-        match guard::check(sender(&parts.headers), purpose(&parts), &console.settings.allowed_hosts) {
+        match guard::check(Sender::of(&parts.headers), purpose(&parts), &console.settings.allowed_hosts) {
             _ if parts.uri.path() == "/healthz" => "ok".into_response(),
             Err(refusal) => (StatusCode::FORBIDDEN, refusal.to_string()).into_response(),
             Ok(()) => below(&base, visit(console, parts, Body::new(body)).await).await,
@@ -84,12 +80,6 @@ async fn below(base: &Base, response: Response) -> Response {
 
 pub fn header<'a>(headers: &'a HeaderMap, name: &str) -> Option<&'a str> {
     headers.get(name).map(|value| value.to_str().unwrap_or_default())
-}
-
-fn sender(headers: &HeaderMap) -> Sender<'_> {
-    let [host, origin, site, destination] =
-        ["host", "origin", "sec-fetch-site", "sec-fetch-dest"].map(|name| header(headers, name));
-    Sender { host, origin, site, destination }
 }
 
 fn is_change(parts: &Parts) -> bool {

@@ -1,10 +1,11 @@
 //! Reads the connectors of Kafka Connect for the judgement of health. The command line uses it too.
 
-use futures::future::join_all;
+use futures::future::{join, join_all};
 use klamm_advice::{Connect, Connector, Losses};
 use klamm_connect_client::{Client, Error, Expand, Info, Status};
 use klamm_security::redaction::Secrets;
 use std::time::Duration;
+use tokio::time::timeout;
 
 /// The name of a container that does not run can take seconds to fail, and nothing should wait for that.
 pub const OPTIONAL_CONNECT_MAX: Duration = Duration::from_millis(250);
@@ -27,9 +28,20 @@ pub struct Worker {
 impl Worker {
     /// Adds the connectors of these workers, or the reasons why they are missing.
     pub async fn observe_all(workers: &[Self], limit: Duration, connect: &mut Connect) {
-        let lists =
-            workers.iter().map(|worker| tokio::time::timeout(limit, worker.client.list(Expand::Both)));
-        for (worker, listed) in workers.iter().zip(join_all(lists).await) {
+        let answers = workers.iter().map(|worker| {
+            join(timeout(limit, worker.client.list(Expand::Both)), timeout(limit, worker.client.about()))
+        });
+        for (worker, (listed, about)) in workers.iter().zip(join_all(answers).await) {
+            match about {
+                Ok(Ok(about)) if about.lacks_authentication => {
+                    connect.open_workers.push(worker.client.address())
+                }
+                Ok(Ok(about)) if about.worker.is_none() && worker.client.has_unused_login() => {
+                    connect.open_java_workers.push(worker.client.address());
+                }
+                _ => {}
+            }
+
             match listed.unwrap_or(Err(Error::Timeout(limit))) {
                 Ok(all) => {
                     connect.has_worker = true;
@@ -38,7 +50,7 @@ impl Worker {
                     }
                 }
                 Err(error) if worker.is_absent(&error) => {}
-                Err(error @ Error::Refused { .. }) => {
+                Err(error @ (Error::Refused { .. } | Error::Login(_))) => {
                     connect.hidden = Some(format!("Kafka Connect refuses: {}", worker.message(&error)));
                 }
                 Err(error) => connect.silent_workers.push(error.to_string()),

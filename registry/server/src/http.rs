@@ -5,14 +5,18 @@ use http_body_util::{BodyExt, LengthLimitError, Limited};
 use hyper::{
     StatusCode,
     body::Body,
-    header::{AUTHORIZATION, CONTENT_TYPE, HeaderValue, ORIGIN, WWW_AUTHENTICATE, X_CONTENT_TYPE_OPTIONS},
+    header::{AUTHORIZATION, CONTENT_TYPE, HeaderValue, WWW_AUTHENTICATE, X_CONTENT_TYPE_OPTIONS},
 };
 use klamm_auth::{session::ListenerAuthentication, tls::Members};
 use klamm_client::RegistryReply;
-use klamm_http::server::{Capacity, Handler, Mode, Place, Request, Response, Server, Session};
+use klamm_http::{
+    guard::check_api,
+    server::{Capacity, Handler, Mode, Place, Request, Response, Server, Session},
+};
 use klamm_net::{Duplex, ListenerContext, Peer, tls::ClientNames};
 use klamm_registry_core::Code;
-use klamm_types::Mono;
+use klamm_settings::keys;
+use klamm_types::{Mono, Str};
 use klamm_world::{BoxFuture, Connection, Listener};
 use parking_lot::Mutex;
 use std::{sync::Arc, time::Duration};
@@ -40,6 +44,7 @@ pub struct Frontend {
     pub authentication: ListenerAuthentication,
     /// Set if only these may use that listener.
     pub members: Option<Members>,
+    pub allowed_hosts: Option<Str>,
 }
 
 struct HttpConnection {
@@ -147,12 +152,11 @@ impl HttpConnection {
             return refuse(Code::Unauthenticated, text);
         };
         *self.lease.lock() = (registry.now().plus(limits.idle_max.max(ANSWER_MAX)), None);
-        // A page in a browser may post a form or text to any address, also to one on localhost, but not JSON.
-        if head.method == "POST"
-            && head.headers.contains_key(ORIGIN)
-            && !head.headers.get(CONTENT_TYPE).is_some_and(is_json)
+        let allowed = self.frontend.allowed_hosts.as_deref();
+        if let Err(refusal) =
+            check_api(&head.method, &head.headers, keys::KLAMM_REGISTRY_ALLOWED_HOSTS.name, allowed)
         {
-            return refuse(Code::Forbidden, "A request from a browser needs a Content-Type of JSON.");
+            return refuse(Code::Forbidden, refusal.to_string());
         }
         let target = head.uri.path_and_query().map_or("/", |target| target.as_str());
         if body.is_end_stream() {
@@ -188,9 +192,4 @@ fn respond(reply: RegistryReply) -> Response {
             .insert(WWW_AUTHENTICATE, HeaderValue::from_static("Basic realm=\"Klamm\", charset=\"UTF-8\""));
     }
     response
-}
-
-fn is_json(content_type: &HeaderValue) -> bool {
-    let kind = content_type.to_str().unwrap_or_default().split(';').next().unwrap_or_default();
-    kind.trim().ends_with("json")
 }

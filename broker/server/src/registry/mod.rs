@@ -44,6 +44,9 @@ pub fn start(
         context: Arc::clone(&listener.context),
         authentication: listener.authentication.clone(),
         members: members.filter(|_| listener.for_members).cloned(),
+        allowed_hosts: settings
+            .read(keys::KLAMM_REGISTRY_ALLOWED_HOSTS)
+            .filter(|list| !list.trim().is_empty()),
     };
     let (address, secured_like) = (socket.local_address().ok(), &listener.context.name);
     tracing::info!(address = address.map(tracing::field::display), %secured_like, "the schema registry serves");

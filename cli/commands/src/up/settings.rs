@@ -142,6 +142,12 @@ pub fn broker_settings(
         // A controller serves no registry. The setting tells it to protect the registry's topic.
         let listen = if node.has(Role::Broker) { listen } else { Ipv4Addr::LOCALHOST.into() };
         set("klamm.registry.listener", registry.address(listen, id));
+
+        // A cluster that advertises only local names, as in Compose, is not meant for other machines.
+        let hosts = access.addresses.hosts();
+        if hosts.first().is_some_and(|host| host == "localhost" || host == "127.0.0.1") {
+            settings.entry("klamm.registry.allowed.hosts".to_owned()).or_insert_with(|| hosts.join(","));
+        }
     }
     Ok(settings)
 }

@@ -300,6 +300,10 @@ pub struct Connect {
     pub connectors: BTreeMap<String, Connector>,
     /// The error of each worker that should run and does not answer.
     pub silent_workers: Vec<String>,
+    /// The addresses of the native workers that have credentials, and lend them to any caller.
+    pub open_workers: Vec<String>,
+    /// The addresses of the Java workers that have answered a user of a secured cluster without asking who it is.
+    pub open_java_workers: Vec<String>,
     /// The reason why a worker was not asked, or has refused to answer.
     pub hidden: Option<String>,
 }

@@ -3,6 +3,7 @@
 //! - `client` has pools of connections, proxies and redirects. It uses the operating system directly.
 //! - [`exchange`] sends one request through a `World`, so it also runs in the simulation.
 //! - [`server`] accepts connections and answers their requests.
+//! - [`guard`] refuses the requests that other sites send through a browser.
 //! - [`authorities`] decides whom a client without a trust store trusts.
 //!
 //! Functions take trait objects and return boxed futures. A generic or `async` function would be compiled again, with
@@ -15,6 +16,7 @@ mod base_url;
 pub mod client;
 mod error;
 pub mod exchange;
+pub mod guard;
 pub mod server;
 mod socket;
 #[cfg(feature = "client")]

@@ -1,6 +1,6 @@
 //! The handler of a route. All routes share this one type, because axum's code is compiled for each type of handler.
 
-use super::{Answer, Request, http::to_response};
+use super::{Answer, Request, http::to_response, secrets::conceal};
 use crate::worker::Worker;
 use axum::{
     extract::{FromRequestParts, RawPathParams},
@@ -37,7 +37,7 @@ impl Handler<Self, ()> for Action {
                 Self::Now(action) => action(&request.worker, &request),
                 Self::Later(action) => action(&request.worker, &request).await,
             };
-            to_response(answer, &request.host)
+            to_response(conceal(&request, answer), &request.host)
         })
     }
 }

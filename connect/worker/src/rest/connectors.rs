@@ -1,8 +1,8 @@
 //! The routes under `/connectors`, without those of offsets.
 
-use super::{Answer, Failure, plugins::kind, reply};
+use super::{Answer, Failure, plugins::kind, reply, secrets};
 use crate::{
-    check::{check_connector, is_error},
+    check::is_error,
     ledger::forget_damage,
     settings::{TOPIC_RESET, TOPIC_TRACKING},
     store::copy_connectors,
@@ -162,7 +162,8 @@ async fn put(worker: &Worker, name: &str, mut config: Properties, initial: Optio
             format!("The setting name ({named}) differs from the name of the connector ({name})"),
         ));
     }
-    let (_, problems) = check_connector(&worker.settings, &worker.plugins, &config).await;
+    secrets::unmask(worker, name, &mut config)?;
+    let (_, problems) = secrets::check(worker, &config).await;
     let (errors, warnings): (Vec<_>, Vec<_>) = problems.into_iter().partition(is_error);
     // Kafka's answer has no place for them.
     for warning in warnings {

@@ -1,6 +1,10 @@
 //! The listeners, and the translation between HTTP and the routes.
 
-use super::{Answer, Failure, Request, no_route, routes};
+use super::{
+    Answer, Failure, Request,
+    access::{Caller, Right},
+    no_route, routes,
+};
 use crate::{
     metrics,
     settings::{ADMIN_LISTENERS, ALLOWED_HOSTS, Address},
@@ -11,9 +15,11 @@ use klamm_connect_api::{Reply, panics};
 use klamm_exposition::MetricsFormat;
 use klamm_http::{
     Method, StatusCode,
+    guard::check_api,
     header::{self, HeaderValue},
     server::{self, Body, Handler, Mode, Response, Server},
 };
+use klamm_security::redaction::DIGESTS_HEADER;
 use klamm_world::Listener;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 use serde_json::json;
@@ -64,11 +70,13 @@ async fn respond(worker: Arc<Worker>, router: Option<Router>, request: server::R
         return response(200, format.content_type(), format.convert(metrics::render(&worker)));
     }
     let host = text(header::HOST);
+    let authorization = if router.is_some() { text(header::AUTHORIZATION) } else { String::new() };
+    let caller = worker.callers.identify(&worker.settings, authorization.as_bytes()).await;
     let late = |_| Err(Failure(500, "Request timed out".to_owned()));
     let routed = match router {
-        Some(router) => {
-            timeout(REQUEST_MAX, route(worker, router, host.clone(), request)).await.unwrap_or_else(late)
-        }
+        Some(router) => timeout(REQUEST_MAX, route(worker, router, host.clone(), &caller, request))
+            .await
+            .unwrap_or_else(late),
         None => Err(no_route()),
     };
     routed.unwrap_or_else(|failure| to_response(Err(failure), &host))
@@ -86,6 +94,10 @@ pub(super) fn to_response(answer: Answer, host: &str) -> Response {
     {
         response.headers_mut().insert(header::LOCATION, location);
     }
+    if status == 401 {
+        let challenge = HeaderValue::from_static("Basic realm=\"Klamm\", charset=\"UTF-8\"");
+        response.headers_mut().insert(header::WWW_AUTHENTICATE, challenge);
+    }
     response
 }
 
@@ -93,18 +105,9 @@ async fn route(
     worker: Arc<Worker>,
     mut router: Router,
     host: String,
+    caller: &Caller,
     request: server::Request,
 ) -> Result<Response, Failure> {
-    // A page of another site reaches the loopback interface if its name resolves to it (DNS rebinding).
-    if let Some(allowed) = worker.settings.text(ALLOWED_HOSTS.name)
-        && !allowed.split(',').any(|one| one.trim().eq_ignore_ascii_case(&host))
-    {
-        return Err(Failure(
-            403,
-            format!("The Host header must be one of {allowed} ({}).", ALLOWED_HOSTS.name),
-        ));
-    }
-
     let (mut head, body) = request.into_parts();
     let body = axum::body::to_bytes(Body::new(body), BODY_BYTES_MAX).await;
     let body = body.map_err(|_| Failure(413, "The body is incomplete or has more than 1 MiB.".to_owned()))?;
@@ -115,6 +118,8 @@ async fn route(
     {
         return Err(Failure(415, format!("HTTP 415 Unsupported Media Type; send Content-Type: {JSON}")));
     }
+    check_api(&head.method, &head.headers, ALLOWED_HOSTS.name, worker.settings.text(ALLOWED_HOSTS.name))
+        .map_err(|refusal| Failure(403, refusal.to_string()))?;
 
     let segments = head.uri.path().split('/').filter(|segment| !segment.is_empty());
     let path: Vec<String> =
@@ -126,6 +131,7 @@ async fn route(
     {
         return Err(no_route());
     }
+    let right = caller.require(Right::needed_for(&head.method, &path))?;
     prepare(&worker, &head.method, &path).await?;
 
     // axum compares the path as it is, so it gets one spelling: no empty segments, and no letters encoded.
@@ -135,6 +141,8 @@ async fn route(
     head.extensions.insert(Request {
         worker,
         host,
+        right,
+        wants_digests: head.headers.contains_key(DIGESTS_HEADER),
         path,
         name: String::new(),
         task: String::new(),

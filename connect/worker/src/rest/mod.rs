@@ -1,12 +1,15 @@
 //! Connect's REST API. Each worker answers all requests itself.
 
+mod access;
 mod action;
 mod connectors;
 mod http;
 mod offsets;
 mod plugins;
 mod routes;
+mod secrets;
 
+pub use access::Callers;
 pub use connectors::initial_state;
 pub use http::{Routes, bind, listen};
 
@@ -27,6 +30,8 @@ const API_VERSION: &str = "4.3.1";
 struct Request {
     worker: Arc<Worker>,
     host: String,
+    right: access::Right,
+    wants_digests: bool,
     /// The decoded segments.
     path: Vec<String>,
     /// The segments for `{name}` and `{task}` in the route.
@@ -54,6 +59,7 @@ impl Request {
 }
 
 /// A status and a message.
+#[derive(Clone)]
 struct Failure(u16, String);
 
 impl From<Error> for Failure {
@@ -72,7 +78,12 @@ fn reply(status: u16, body: Value) -> Answer {
 fn about(worker: &Worker) -> Answer {
     let commit = format!("klamm-{VERSION}");
     let id = worker.cluster_id.get();
-    reply(200, json!({"version": API_VERSION, "commit": commit, "kafka_cluster_id": id, "worker": "klamm"}))
+    let mut body =
+        json!({"version": API_VERSION, "commit": commit, "kafka_cluster_id": id, "worker": "klamm"});
+    if worker.settings.lacks_authentication() {
+        body["lacks_authentication"] = true.into();
+    }
+    reply(200, body)
 }
 
 fn no_route() -> Failure {

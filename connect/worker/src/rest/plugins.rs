@@ -1,14 +1,15 @@
 //! The routes under `/connector-plugins`, and those that plug-ins add.
 
-use super::{Answer, Failure, connectors::properties, reply};
+use super::{Answer, Failure, connectors::properties, reply, secrets};
 use crate::{
-    check::{check_connector, is_error},
+    check::is_error,
     worker::{VERSION, Worker},
 };
 use klamm_connect_api::{About, Context, Direction, Plugin, Reply};
 use klamm_connect_converters::{CONVERTERS, HEADER_CONVERTERS};
 use klamm_connect_core::{Fallback, Key, Settings, Severity, Type, common, resolve_class};
 use klamm_connect_transforms::{PREDICATES, TRANSFORMATIONS};
+use klamm_security::redaction::HIDDEN;
 use serde_json::{Value, json};
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -98,12 +99,13 @@ fn definition(key: &Key, group: &str, order: usize) -> Value {
 }
 
 pub async fn validate(worker: &Worker, class: &str, body: &Value) -> Answer {
-    let config = properties(body)?;
+    let mut config = properties(body)?;
+    secrets::unmask(worker, body["name"].as_str().unwrap_or_default(), &mut config)?;
     let plugin = worker.plugins.of(&config).map_err(|problem| Failure(400, problem.to_string()))?;
     if !worker.plugins.find(class).is_some_and(|named| Arc::ptr_eq(named, plugin)) {
         return Err(Failure(400, format!("connector.class differs from the class in the path, {class}")));
     }
-    let (settings, mut problems) = check_connector(&worker.settings, &worker.plugins, &config).await;
+    let (settings, mut problems) = secrets::check(worker, &config).await;
     let outages = problems.iter().filter(|problem| problem.severity == Severity::Outage);
     let outages: Vec<String> = outages.map(ToString::to_string).collect();
     let warnings = problems.iter().filter(|problem| problem.severity == Severity::Warning);
@@ -117,7 +119,11 @@ pub async fn validate(worker: &Worker, class: &str, body: &Value) -> Answer {
     };
     let keys = keys_of(plugin.about());
     let defined = keys.iter().enumerate().map(|(order, (key, group))| {
-        let given = settings.get(key).map(|text| if key.kind == Type::Password { "[hidden]" } else { text });
+        let unresolved = config.get(key.name).map(String::as_str).filter(|text| text.contains("${"));
+        let given = unresolved.or_else(|| settings.get(key)).map(|text| {
+            let is_secret = key.kind == Type::Password || secrets::is_secret(worker, &config, key.name, text);
+            if is_secret { HIDDEN } else { text }
+        });
         let words = if let Type::Choice(words) = key.kind { words } else { &[] };
         json!({"definition": definition(key, group, order), "value": value(key.name, given, words)})
     });

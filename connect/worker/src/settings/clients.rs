@@ -160,6 +160,27 @@ pub fn of(worker: &Settings, connector: &Settings, client: &str) -> Settings {
 
 /// `client_id` applies unless the settings have one.
 pub fn connect(settings: &Settings, client_id: &str) -> Result<Cluster, String> {
+    let client = read(settings, client_id)?;
+
+    // Each task has its own connections, and the memory budget does not count their buffers.
+    Ok(klamm_client::Pool::with_buffer_limit(klamm_world::real::world(), client, Some(64 << 10)).into())
+}
+
+/// Returns the protocol below SASL, if the settings use SASL.
+pub fn sasl_transport(settings: &Settings) -> Option<String> {
+    settings.0.get("security.protocol")?.trim().to_uppercase().strip_prefix("SASL_").map(str::to_owned)
+}
+
+/// Returns the way to a listener with SASL, for the credentials of somebody else.
+pub fn without_login(settings: &Settings) -> Result<Option<klamm_client::Settings>, String> {
+    let Some(transport) = sasl_transport(settings) else { return Ok(None) };
+
+    let mut settings = settings.clone();
+    settings.0.insert("security.protocol".to_owned(), transport);
+    read(&settings, "connect-rest").map(Some)
+}
+
+fn read(settings: &Settings, client_id: &str) -> Result<klamm_client::Settings, String> {
     let addresses: Vec<_> =
         settings.list(&BOOTSTRAP).iter().map(|one| one.rsplit("://").next().unwrap_or(one)).collect();
     let bootstrap = klamm_client::Settings::parse_bootstrap(&addresses.join(","))
@@ -167,11 +188,7 @@ pub fn connect(settings: &Settings, client_id: &str) -> Result<Cluster, String> 
     let world = klamm_world::real::world();
     let ClientSettings { tls, login } = ClientSettings::of(&settings.0, world.disk.as_ref())?;
     let client_id = settings.0.get("client.id").map_or(client_id, |id| id.trim()).into();
-    let client =
-        klamm_client::Settings { bootstrap, tls, login, client_id, timeout: settings.read(&TIMEOUT) };
-
-    // Each task has its own connections, and the memory budget does not count their buffers.
-    Ok(klamm_client::Pool::with_buffer_limit(world, client, Some(64 << 10)).into())
+    Ok(klamm_client::Settings { bootstrap, tls, login, client_id, timeout: settings.read(&TIMEOUT) })
 }
 
 /// Checks the worker's clients if `connector` is `None`, and otherwise those that the connector overrides.

@@ -19,7 +19,11 @@ pub const OFFSET_COPY: Key =
 pub const CONNECTORS_COPY: Key =
     Key::optional("klamm.connectors.copy.file", Type::String, "A copy of the connectors, for `klamm up`.");
 pub const ALLOWED_HOSTS: Key =
-    Key::optional("klamm.allowed.hosts", Type::String, "The only Host headers that the REST API accepts.");
+    Key::optional("klamm.allowed.hosts", Type::String, "The public host names that the REST API answers to.");
+const AUTHENTICATION: Key =
+    Key::optional("klamm.rest.authentication", Type::Choice(&["kafka", "none"]), "Who may use the REST API.");
+pub const TOKEN_FILE: Key =
+    Key::optional("klamm.rest.token.file", Type::String, "A bearer token with all rights in the REST API.");
 pub const COMMIT_INTERVAL: Setting<Duration> =
     Key::new("offset.flush.interval.ms", Type::Long(0, i64::MAX), "60000", "Between commits of a sink.")
         .typed();
@@ -70,6 +74,8 @@ const KEYS: &[Key] = &[
     OFFSET_COPY,
     CONNECTORS_COPY,
     ALLOWED_HOSTS,
+    AUTHENTICATION,
+    TOKEN_FILE,
     LISTENERS,
     ADMIN_LISTENERS,
     METRICS_LISTENER,
@@ -83,6 +89,9 @@ const KEYS: &[Key] = &[
 pub const CONFIG_STORAGE: &str = "config.storage.";
 pub const OFFSET_STORAGE: &str = "offset.storage.";
 pub const STATUS_STORAGE: &str = "status.storage.";
+
+/// The prefix of the settings for a listener at which only the callers of the REST API log in.
+const CALLERS: &str = "klamm.rest.client.";
 
 /// An empty host stands for all interfaces.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -116,6 +125,53 @@ impl WorkerSettings {
         self.values.0.get(name).map(|value| value.trim()).filter(|value| !value.is_empty())
     }
 
+    pub fn authenticates(&self) -> bool {
+        self.values.choice(&AUTHENTICATION) == "kafka"
+    }
+
+    /// True if the REST API lends the worker's credentials to anybody, and nobody has chosen that.
+    pub fn lacks_authentication(&self) -> bool {
+        let has_certificate =
+            ["ssl.keystore.location", "ssl.keystore.key"].iter().any(|name| self.text(name).is_some());
+        (has_certificate || clients::sasl_transport(&self.values).is_some())
+            && self.text(AUTHENTICATION.name).is_none()
+    }
+
+    /// The client settings of the listener at which the callers of the REST API log in.
+    pub fn of_callers(&self) -> Settings {
+        let own = self.values.below(CALLERS);
+        if own.0.is_empty() { self.values.clone() } else { own }
+    }
+
+    fn check_authentication(&self) -> Vec<Problem> {
+        let token_file = self.text(TOKEN_FILE.name);
+        let own = self.values.below(CALLERS);
+        if !self.authenticates() {
+            let is_meant =
+                (token_file.is_some() || !own.0.is_empty()) && self.text(AUTHENTICATION.name).is_none();
+            let message =
+                "is missing, so the other klamm.rest settings would protect nothing; set it to kafka";
+            return Vec::from_iter(is_meant.then(|| Problem::error(AUTHENTICATION.name, message)));
+        }
+
+        let mut problems: Vec<_> =
+            unused::of_client(&own).into_iter().map(|one| one.with_prefix(CALLERS)).collect();
+        match clients::without_login(&self.of_callers()) {
+            Err(reason) => problems.push(Problem::error(AUTHENTICATION.name, reason)),
+            Ok(None) if token_file.is_none() => {
+                let message = format!("needs a listener with SASL, or {}", TOKEN_FILE.name);
+                problems.push(Problem::error(AUTHENTICATION.name, message));
+            }
+            Ok(_) => {}
+        }
+
+        // Each request reads the file, so it may appear later.
+        if let Some(Err(error)) = token_file.map(std::fs::read) {
+            problems.push(Problem::warning(TOKEN_FILE.name, error.to_string()));
+        }
+        problems
+    }
+
     /// The time for a job to stop. It is at most a session timeout, because after that another worker can have the job.
     pub fn grace(&self) -> Duration {
         let most = self.group().map_or(Duration::MAX, |_| self.values.read(&SESSION_TIMEOUT));
@@ -128,7 +184,7 @@ impl WorkerSettings {
         given.unwrap_or_else(klamm_world::real::platform::memory_limit_bytes).try_into().unwrap_or(usize::MAX)
     }
 
-    /// Kafka's default is all interfaces. Ours is not, because the API has no login and gives access to files.
+    /// Kafka's default is all interfaces. Ours is not, because the API gives access to files.
     pub fn listeners(&self) -> Vec<Address> {
         match &self.values.list(&LISTENERS)[..] {
             [] => {
@@ -178,6 +234,7 @@ impl WorkerSettings {
 
     pub fn check(&self) -> Vec<Problem> {
         let mut problems = self.values.check(KEYS);
+        problems.extend(self.check_authentication());
         for key in [&LISTENERS, &METRICS_LISTENER] {
             if self.values.list(key).iter().any(|one| Address::parse(one).is_none()) {
                 problems.push(Problem::error(key.name, "must be an address such as http://localhost:8083"));

@@ -45,6 +45,19 @@ impl Providers {
         (Settings(resolved), problems)
     }
 
+    /// Returns what the providers put into a value.
+    pub fn values_in(&self, value: &str) -> Vec<String> {
+        let references = value.split_inclusive('}').filter_map(|part| Some(&part[part.find("${")?..]));
+        references.filter(|one| self.is_reference(one)).filter_map(|one| self.replace(one).ok()).collect()
+    }
+
+    /// Returns true if the whole value is one reference to a provider.
+    pub fn is_reference(&self, value: &str) -> bool {
+        let inner = value.strip_prefix("${").and_then(|rest| rest.strip_suffix('}'));
+        let parts = inner.filter(|inner| !inner.contains('}')).and_then(|inner| inner.split_once(':'));
+        parts.is_some_and(|(provider, _)| self.0.contains_key(&format!("{SETTING}.{provider}.class")))
+    }
+
     fn replace(&self, value: &str) -> Result<String, String> {
         let mut rest = value;
         while let Some((reference, after)) = rest.split_once("${").and_then(|(_, from)| from.split_once('}'))

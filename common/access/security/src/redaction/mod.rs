@@ -4,11 +4,13 @@
 //! defence, for what people put elsewhere: a password in a URL, a log of another program, a setting of a plug-in. It
 //! prefers to hide too much.
 
+mod mask;
 mod names;
 mod parts;
 #[cfg(test)]
 mod tests;
 
+pub use mask::{DIGESTS_HEADER, digest, is_mask, mask_with_digest, stands_for};
 pub use names::is_secret_name;
 
 use std::{collections::BTreeSet, ops::Range};
@@ -26,7 +28,7 @@ pub fn is_secret(name: &str, value: &str) -> bool {
 
 /// Returns the value of a setting without its secrets.
 pub fn shown_value(name: &str, value: &str) -> String {
-    if names::has_secret_word(name) || (is_secret_name(name) && !is_boolean(value)) {
+    if is_mask(value) || names::has_secret_word(name) || (is_secret_name(name) && !is_boolean(value)) {
         return HIDDEN.to_owned();
     }
 

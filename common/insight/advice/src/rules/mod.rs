@@ -12,6 +12,7 @@ mod groups;
 mod load;
 mod machine;
 mod offsets;
+mod open_workers;
 #[cfg(test)]
 mod outage_tests;
 mod probes;
@@ -58,6 +59,7 @@ const AREAS: &[(Area, &[Rule])] = &[
     (Area::Groups, groups::RULES),
     (Area::Groups, waits::RULES),
     (Area::Connectors, connectors::RULES),
+    (Area::Connectors, open_workers::RULES),
 ];
 
 /// One run of a rule.

@@ -84,6 +84,13 @@ pub(super) const NETWORK: &[ConfigDef] = &[
     )
     .cluster_wide(),
     unset(
+        "klamm.registry.allowed.hosts",
+        Kind::String,
+        Any,
+        "Public host names that the schema registry answers to, separated by commas. This prevents DNS rebinding. \
+         IP addresses and private names always work. If not set, all names do.",
+    ),
+    unset(
         "klamm.registry.listener",
         Kind::String,
         Normal(normal_address, "host:port, such as 0.0.0.0:8081"),
