@@ -24,6 +24,9 @@ pub struct Arguments {
     /// Show the ten minutes before and after a time, such as 03:12 (UTC) or 03:12+02:00
     #[arg(long, value_name = "TIME", conflicts_with_all = ["since", "until"])]
     around: Option<String>,
+    /// Show only the changes and denials of this user or principal, such as alice or User:alice
+    #[arg(long, value_name = "NAME")]
+    user: Option<String>,
     #[command(flatten)]
     connection: Connection,
     /// Output format
@@ -32,12 +35,13 @@ pub struct Arguments {
 }
 
 pub async fn run(arguments: Arguments) -> anyhow::Result<()> {
-    let Arguments { since, until, around, connection, output: format } = arguments;
+    let Arguments { since, until, around, user, connection, output: format } = arguments;
     let now = Timestamp::now().as_millisecond();
     let period = Period::parse(since.as_deref(), until.as_deref(), around.as_deref(), now)?;
 
-    let timeline = klamm_observer::history::timeline(&connection.cluster()?, period).await?;
+    let mut timeline = klamm_observer::history::timeline(&connection.cluster()?, period).await?;
     ensure!(timeline.is_known, "no broker has returned a timeline. {}", timeline.gaps.join(" "));
+    timeline.events.retain(|event| user.as_deref().is_none_or(|user| event.is_by(user)));
 
     if format == Format::Json {
         return output::json(&json!({
@@ -78,6 +82,19 @@ fn print_table(events: &[Event]) -> anyhow::Result<()> {
 }
 
 fn object(event: &Event) -> Value {
+    let audit = event.audit.as_ref().map(|audit| {
+        json!({
+            "server": audit.server,
+            "address": audit.address,
+            "operation": audit.operation,
+            "resource": audit.resource,
+            "result": audit.result,
+            "detail": event.detail,
+            "via": audit.via,
+            "repeats": audit.repeats,
+        })
+    });
+
     json!({
         "time": rfc_3339(event.id.at),
         "kind": event.kind,
@@ -85,6 +102,7 @@ fn object(event: &Event) -> Value {
         "node": event.id.node,
         "principal": event.principal,
         "message": event.message(),
+        "audit": audit,
     })
 }
 

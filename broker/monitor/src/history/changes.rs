@@ -67,6 +67,11 @@ fn describe_record(image: &Image, record: &Record) -> Option<Event> {
         Record::ClientQuota(one) => quota_change(one),
         Record::UserScramCredential(one) => user_change(&one.name, one.mechanism, "set")?,
         Record::RemoveUserScramCredential(one) => user_change(&one.name, one.mechanism, "deleted")?,
+        Record::DelegationToken(one) => {
+            let end = klamm_units::time(one.expiration_timestamp);
+            token_change(&one.token_id, &format!("of {} is valid until {end} UTC", one.owner))
+        }
+        Record::RemoveDelegationToken(one) => token_change(&one.token_id, "was removed"),
         _ => return None,
     })
 }
@@ -181,6 +186,10 @@ fn quota_change(record: &ClientQuotaRecord) -> Event {
 fn user_change(name: &str, mechanism: i8, verb: &str) -> Option<Event> {
     let mechanism = Mechanism::from_code(mechanism)?.name();
     Some(info("user-changed", format!("The {mechanism} password of user {name} was {verb}")))
+}
+
+fn token_change(id: &str, what: &str) -> Event {
+    Event { access: Access::Admin, ..info("token-changed", format!("Delegation token {id} {what}")) }
 }
 
 fn new_partitions(image: &Image, records: &[Record]) -> impl Iterator<Item = Event> {

@@ -84,7 +84,7 @@ impl History {
         self.clock.majority_time()
     }
 
-    pub(crate) fn record(&self, event: Event) {
+    pub fn record(&self, event: Event) {
         self.record_at(self.now(), event);
     }
 

@@ -1,6 +1,10 @@
 //! Permissions of clients. Each handler checks the resources of its request here, since a request may name allowed and forbidden ones.
+//!
+//! The `check_` methods record a denial in the audit log. The `may` methods do not: they filter lists, and try
+//! alternatives.
 
 use super::{call::Call, cluster_permission};
+use klamm_audit::{AuditEvent, AuditResult};
 use klamm_broker_controller::NotController;
 use klamm_metadata::decide::Refused;
 use klamm_protocol::{ErrorCode, Request};
@@ -28,13 +32,31 @@ impl Call {
         decision.is_allowed
     }
 
-    /// Like [`Call::may`], and records a denied read or write. Other operations also filter lists, which is no failure.
-    fn may_use(&self, operation: Operation, kind: ResourceType, name: &str) -> bool {
+    pub fn may_describe_topic(&self, name: &str) -> bool {
+        self.may(Operation::Describe, ResourceType::Topic, name)
+    }
+
+    /// Like [`Call::may`], and records a denial.
+    pub(super) fn check(&self, operation: Operation, kind: ResourceType, name: &str) -> bool {
         let is_allowed = self.may(operation, kind, name);
-        if !is_allowed && matches!(operation, Operation::Read | Operation::Write) {
-            self.record_denial(operation, kind, name);
+        if !is_allowed {
+            self.audit_denial(self.key.name(), operation, kind, name);
+            if matches!(operation, Operation::Read | Operation::Write) {
+                self.record_denial(operation, kind, name);
+            }
         }
         is_allowed
+    }
+
+    #[cold]
+    pub(super) fn audit_denial(&self, request: &str, operation: Operation, kind: ResourceType, name: &str) {
+        let event =
+            self.audit_event(request, format!("{kind:?}:{name:.300}"), format!("needs {operation:?}"));
+        self.broker.audit.record(AuditEvent { result: AuditResult::Denied, ..event });
+    }
+
+    pub(super) fn deny_on_cluster(&self, operation: Operation) {
+        self.audit_denial(self.key.name(), operation, ResourceType::Cluster, CLUSTER_NAME);
     }
 
     /// Records for the health checks that a client cannot work.
@@ -91,13 +113,15 @@ impl Call {
     /// # Errors
     /// `CLUSTER_AUTHORIZATION_FAILED`.
     pub fn check_cluster(&self, operation: Operation) -> Result<(), ErrorCode> {
-        self.may_on_cluster(operation).then_some(()).ok_or(ErrorCode::ClusterAuthorizationFailed)
+        self.check(operation, ResourceType::Cluster, CLUSTER_NAME)
+            .then_some(())
+            .ok_or(ErrorCode::ClusterAuthorizationFailed)
     }
 
     /// # Errors
     /// `TOPIC_AUTHORIZATION_FAILED`.
     pub fn check_topic(&self, operation: Operation, name: &str) -> Result<(), ErrorCode> {
-        self.may_use(operation, ResourceType::Topic, name)
+        self.check(operation, ResourceType::Topic, name)
             .then_some(())
             .ok_or(ErrorCode::TopicAuthorizationFailed)
     }
@@ -119,7 +143,7 @@ impl Call {
     /// # Errors
     /// `GROUP_AUTHORIZATION_FAILED`.
     pub fn check_group(&self, operation: Operation, id: &str) -> Result<(), ErrorCode> {
-        self.may_use(operation, ResourceType::Group, id)
+        self.check(operation, ResourceType::Group, id)
             .then_some(())
             .ok_or(ErrorCode::GroupAuthorizationFailed)
     }
@@ -127,7 +151,7 @@ impl Call {
     /// # Errors
     /// `TRANSACTIONAL_ID_AUTHORIZATION_FAILED`.
     pub fn check_transactional_id(&self, operation: Operation, id: &str) -> Result<(), ErrorCode> {
-        let allowed = self.may_use(operation, ResourceType::TransactionalId, id);
+        let allowed = self.check(operation, ResourceType::TransactionalId, id);
         allowed.then_some(()).ok_or(ErrorCode::TransactionalIdAuthorizationFailed)
     }
 

@@ -1,6 +1,10 @@
 //! A request with its context, and the encoding of its response.
 
-use super::{connection::ConnectionState, throttling::Throttling};
+use super::{
+    audit::{Audited, Pending},
+    connection::ConnectionState,
+    throttling::Throttling,
+};
 use crate::{group::Groups, state::Broker};
 use klamm_auth::session::Client;
 use klamm_coordinator_runtime::{Confirmation, confirm_leadership};
@@ -53,6 +57,7 @@ impl Call {
         let is_allowed = self.may_act_as_follower();
         if !is_allowed {
             node.metrics.replicas_refused.inc();
+            self.deny_on_cluster(Operation::ClusterAction);
             WARNING.call_once(|| {
                 tracing::warn!(
                     listener = %self.peer.listener,
@@ -137,7 +142,7 @@ pub fn body<R: Request>(frame: &RequestFrame) -> Result<R, PendingAnswer> {
 /// Decodes a request. The reply runs `handler` and encodes the response.
 pub fn serve<R, F, W>(call: Call, frame: &RequestFrame, reservation: Reservation, handler: F) -> PendingAnswer
 where
-    R: Request,
+    R: Audited,
     F: FnOnce(Arc<Call>, R) -> W + Send + 'static,
     W: Future<Output = R::Response> + Send + 'static,
 {
@@ -147,7 +152,9 @@ where
     };
     Box::pin(async move {
         let call = Arc::new(call);
+        let audit = Pending::begin(&call, &request);
         let response = handler(Arc::clone(&call), request).await;
+        audit.finish::<R>(&call, &response);
         drop(reservation);
 
         // The handlers of a connection run in turn, so the reason is this one's.
@@ -167,7 +174,7 @@ pub fn serve_on_cluster<R, F, W>(
     handler: F,
 ) -> PendingAnswer
 where
-    R: Request,
+    R: Audited,
     R::Response: ErrorResponse,
     F: FnOnce(Arc<Call>, R) -> W + Send + 'static,
     W: Future<Output = R::Response> + Send + 'static,

@@ -1,6 +1,9 @@
 //! The state that the requests of one connection share.
 
-use super::records::{produce_connection::ProduceConnection, produce_forward::Routes};
+use super::{
+    audit::RecentCommits,
+    records::{produce_connection::ProduceConnection, produce_forward::Routes},
+};
 use klamm_broker_controller::HeartbeatConnection;
 use klamm_group::{Patience, is_librdkafka};
 use klamm_share_runtime::ShareConnection;
@@ -13,6 +16,7 @@ pub struct ConnectionState {
     /// Its end tells the active controller that a broker may have died.
     pub heartbeats: HeartbeatConnection,
     pub produces: ProduceConnection,
+    pub commits: parking_lot::Mutex<RecentCommits>,
     pub routes: tokio::sync::Mutex<Routes>,
     /// Its end releases the records of its share sessions.
     pub shares: ShareConnection,

@@ -4,6 +4,7 @@
 
 use crate::{
     api::{
+        audit::{Audited, Pending},
         authorization::decide_allowed,
         call::{Call, Scope, answer, body},
         controller::envelope::{octets, principal, unframed},
@@ -49,7 +50,7 @@ pub fn serve<R, D, W>(
     error_response: fn(&R, &Refused) -> R::Response,
 ) -> PendingAnswer
 where
-    R: Request,
+    R: Audited,
     D: Fn(Arc<Call>, R) -> W + Send + Sync + 'static,
     W: Future<Output = Result<R::Response, NotController>> + Send + 'static,
 {
@@ -59,7 +60,9 @@ where
     };
     Box::pin(async move {
         let call = Arc::new(call);
+        let audit = Pending::begin(&call, &request);
         let response = forward_and_wait(&call, &request, decide, error_response).await;
+        audit.finish::<R>(&call, &response);
         drop(reservation);
         answer::<R>(&call, response)
     })

@@ -5,6 +5,7 @@
 //! Handlers get only versions that are in the table. They report errors with Kafka's error codes. If a response has no field for an
 //! error, the connection is closed, as with Kafka.
 
+mod audit;
 mod authorization;
 mod call;
 mod cluster;

@@ -1,7 +1,8 @@
 //! The handlers of the requests that `common/kafka/private` declares. There is a table for each carrier, which returns
-//! `None` for an ordinary request.
+//! `None` for an ordinary request. One that changes something gets its audit event from its carrier in `audit/`.
 
 use super::{
+    audit,
     call::{Call, Scope},
     cluster::{
         backup_holds, call_registry, evidence, group_history, history, lineage, migration, record_traces,
@@ -16,7 +17,7 @@ use klamm_protocol::{
     CreateTopicsRequest, CreateTopicsResponse, DescribeConfigsRequest, DescribeConfigsResponse, ErrorCode,
     IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse,
 };
-use klamm_security::acl::Operation;
+use klamm_security::acl::{CLUSTER_NAME, Operation, ResourceType};
 use klamm_types::BrokerId;
 use std::{ops::ControlFlow, sync::Arc};
 
@@ -42,15 +43,18 @@ fn admit<R: PrivateRequest>(
     carrier: &R::Carrier,
 ) -> Option<ControlFlow<Outcome<R::Response>, R>> {
     let request = R::from_carrier(carrier)?;
+    let deny = |operation| call.audit_denial(R::NAME, operation, ResourceType::Cluster, CLUSTER_NAME);
 
     match (R::PERMISSION, request) {
         (Permission::NodeToController, _) if call.scope != Scope::Controller => None,
         (Permission::Node | Permission::NodeToController, _)
             if !call.may_on_cluster(Operation::ClusterAction) =>
         {
+            deny(Operation::ClusterAction);
             None
         }
         (Permission::Cluster(operation), _) if !call.may_on_cluster(operation) => {
+            deny(operation);
             Some(ControlFlow::Break(R::denied()))
         }
         (_, Err(failure)) => Some(ControlFlow::Break(Err(failure))),
@@ -89,6 +93,7 @@ pub(super) async fn describe_configs(
         Rates(query) if has_history => history::rates(call, query.topic.as_deref(), query.span_millis),
         Writers(_) if has_history => Ok(history::writers(call)),
         Timeline(period) if has_history => Ok(Box::pin(history::timeline(call, period.0)).await),
+        ReportAudit(report) => audit::accept_report(call, report.0),
         Migration(_) => Ok(migration::describe(call)),
         Lineages(topics) => Ok(lineage::describe(call, topics.0)),
         ListRestores(_) => Ok(topic_restores::collect(call)),

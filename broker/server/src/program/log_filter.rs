@@ -31,7 +31,8 @@ static HANDLE: OnceLock<reload::Handle<EnvFilter, Registry>> = OnceLock::new();
 /// Reads `KLAMM_LOG`. Without a valid value, the level is `info`.
 fn from_environment() -> String {
     let filter = std::env::var("KLAMM_LOG").ok().map(|text| with_aliases(&text));
-    filter.filter(|text| EnvFilter::try_new(text).is_ok()).unwrap_or_else(|| "info".to_owned())
+    let filter = filter.filter(|text| EnvFilter::try_new(text).is_ok());
+    klamm_audit::keep_in_filter(filter.as_deref().unwrap_or("info"))
 }
 
 pub(super) fn layer() -> reload::Layer<EnvFilter, Registry> {

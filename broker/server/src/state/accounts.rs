@@ -1,9 +1,10 @@
 //! The users of a broker: they are in its metadata and its settings.
 
 use super::Broker;
+use klamm_audit::{AuditEvent, AuditResult};
 use klamm_auth::session::{Accounts, TokenLogin};
 use klamm_metadata::decide::{TokenRules, token_lifetime};
-use klamm_security::{Mechanism, scram};
+use klamm_security::{Mechanism, Principal, acl::CLUSTER_NAME, scram};
 use klamm_types::Str;
 use klamm_world::World;
 use std::sync::Arc;
@@ -33,7 +34,17 @@ impl Accounts for Broker {
         layers.mechanism_value(listener, Mechanism::Plain.name(), "sasl.jaas.config")
     }
 
-    fn count_failed_login(&self) {
+    fn record_failed_login(&self, host: &str, user: Option<&str>, reason: String) {
         self.node.metrics.failed_logins.inc();
+        self.audit.record(AuditEvent {
+            server: "broker".to_owned(),
+            principal: user.map_or_else(Principal::anonymous, Principal::user).to_string(),
+            address: host.to_owned(),
+            operation: "Authenticate".to_owned(),
+            resource: format!("Cluster:{CLUSTER_NAME}"),
+            result: AuditResult::Denied,
+            detail: reason,
+            ..AuditEvent::default()
+        });
     }
 }

@@ -10,6 +10,7 @@ use crate::{
     },
     transaction::Transactions,
 };
+use klamm_audit::AuditLog;
 use klamm_auth::tls::{
     SslSettings,
     reload::{self, ListenerCertificates},
@@ -43,6 +44,7 @@ pub struct Broker {
     /// Registration and session with the active controller.
     pub session: BrokerSession,
     pub history: Arc<History>,
+    pub audit: AuditLog,
     /// The log threads.
     pub shards: Shards,
     pub demotions: super::demotions::Demotions,
@@ -127,6 +129,8 @@ impl Broker {
         own_topics: &'static dyn OwnTopics,
     ) -> Self {
         let (world, settings) = (&node.world, &node.settings);
+        let history = Arc::new(History::new(world, settings));
+
         Self {
             metadata: MetadataView::new(world.clone()),
             session: BrokerSession::default(),
@@ -134,7 +138,8 @@ impl Broker {
             groups: Groups::new(world.clone(), settings, node.metrics.groups.clone()),
             transactions: Transactions::new(world.clone(), settings, node.metrics.transactions.clone()),
             shares: Shares::new(world.clone(), settings, node.metrics.shares.clone()),
-            history: Arc::new(History::new(world, settings)),
+            audit: audit_log(world, Arc::clone(&history)),
+            history,
             links: Links::default(),
             certificates: listener_certificates(settings, &listeners, &node.peers),
             added_listeners: watch::Sender::default(),
@@ -257,4 +262,8 @@ impl Broker {
         let internal = is_internal(&topic.name) || self.registry.is_some() && topic.name == SCHEMAS;
         Ok(LocalPartition { id, shard: self.shards.index_of(id), internal })
     }
+}
+
+fn audit_log(world: &klamm_world::World, history: Arc<History>) -> AuditLog {
+    AuditLog::new(world.clone()).with_sink(Arc::new(move |event| history.record(event.into())))
 }

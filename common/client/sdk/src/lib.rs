@@ -9,6 +9,7 @@
 
 mod acls;
 mod assigned_topics;
+mod audit;
 mod batches;
 mod brokers;
 mod cluster;

@@ -75,11 +75,19 @@ impl Server {
         }
     }
 
+    /// Each request has the `SocketAddr` of its client as an extension.
     pub fn serve(self, listener: &mut dyn Listener, mode: Mode, handler: Handler) -> BoxFuture<'_, ()> {
         self.accept(
             listener,
             Box::new(move |connection, place| {
-                let session = Session::new(Box::new(Duplex::from(connection)), mode, Arc::clone(&handler));
+                let peer = connection.peer;
+                let handler = Arc::clone(&handler);
+                let with_peer: Handler = Arc::new(move |mut request: Request| {
+                    request.extensions_mut().insert(peer);
+                    handler(request)
+                });
+
+                let session = Session::new(Box::new(Duplex::from(connection)), mode, with_peer);
                 Box::pin(async move {
                     let _ = session.await; // an error concerns only the client
                     drop(place);

@@ -11,6 +11,7 @@ use crate::{
 use klamm_evidence::{
     Evidence, GroupReport, TopicRestores,
     history::{
+        audit::AuditEvent,
         journal::{Cursor, Page},
         period::Period,
         rates::RatesAnswer,
@@ -94,6 +95,8 @@ declare! {
     Writers -> WritersAnswer: Setting(r#"klamm.history:"writers""#), Cluster(Describe), Format::history();
     /// the events of a period
     Timeline -> TimelineAnswer: Setting(r#"klamm.history:{"timeline":*}"#), Cluster(Describe), Format::history();
+    /// an [audit event](guides/audit.md) of a console or a worker
+    ReportAudit -> (): Setting("klamm.audit:*"), PerResource("none; it gets the sender's principal"), Format::json();
     /// the stage of an in-place migration, and the program of each node
     Migration -> MigrationState: Setting(MIGRATION), Cluster(DescribeConfigs);
 
@@ -200,6 +203,9 @@ pub struct Writers;
 
 #[derive(Serialize, Deserialize)]
 pub struct Timeline(pub Period);
+
+#[derive(Serialize, Deserialize)]
+pub struct ReportAudit(pub AuditEvent);
 
 pub struct Migration;
 

@@ -1,4 +1,4 @@
-//! Elections, restarts and changes, the newest first.
+//! Elections, restarts, changes and denials, the newest first.
 
 use crate::{
     layout::{Answer, Page},
@@ -17,10 +17,11 @@ use klamm_evidence::history::{
 use maud::{Markup, html};
 
 /// Names, labels and examples.
-const FIELDS: [(&str, &str, &str); 4] = [
+const FIELDS: [(&str, &str, &str); 5] = [
     ("around", "Around (UTC)", "03:12 or 03:12+02:00"),
     ("since", "Since", "24h"),
     ("until", "Until", "2026-01-31 14:30"),
+    ("user", "User", "alice"),
     ("filter", "Filter", "Topic, principal or kind"),
 ];
 
@@ -48,7 +49,9 @@ async fn events(visit: &Visit) -> Answer<Markup> {
         .map_err(|error| Problem::invalid(format!("Invalid period: {error}.")))?;
 
     let timeline = klamm_observer::history::timeline(visit.cluster(), period).await?;
-    let listing = Listing::new(visit, timeline.events.iter().rev(), |event| {
+    let shown =
+        timeline.events.iter().rev().filter(|event| field("user").is_none_or(|user| event.is_by(user)));
+    let listing = Listing::new(visit, shown, |event| {
         format!("{} {} {}", event.kind, event.principal.as_deref().unwrap_or_default(), event.message())
     });
     let rows = html! { @for event in &listing.rows { (row(event)) } };

@@ -5,15 +5,12 @@ use crate::api::call::Call;
 use klamm_evidence::{ClientActivity, Evidence, Process};
 use klamm_metadata::decide::{SCHEMAS, is_internal};
 use klamm_monitor::{checks, metrics::topic_traffic};
-use klamm_security::acl::Operation;
 
 /// The same permission shows the end offsets of a topic.
 pub fn traffic(call: &Call) -> Evidence {
     let mut evidence = Evidence { version: env!("CARGO_PKG_VERSION").to_owned(), ..Evidence::default() };
     evidence.topics = topic_traffic(call.broker.shards.outbox());
-    evidence.topics.retain(|name, _| {
-        !is_internal(name) && name != SCHEMAS && call.check_topic(Operation::Describe, name).is_ok()
-    });
+    evidence.topics.retain(|name, _| !is_internal(name) && name != SCHEMAS && call.may_describe_topic(name));
     evidence
 }
 

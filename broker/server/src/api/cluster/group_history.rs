@@ -2,7 +2,7 @@
 
 use crate::api::call::Call;
 use klamm_evidence::GroupReport;
-use klamm_security::acl::Operation;
+use klamm_security::acl::{Operation, ResourceType};
 use klamm_types::{Mono, Str};
 use std::collections::BTreeMap;
 
@@ -21,8 +21,8 @@ pub fn collect(call: &Call, only: Option<&Str>) -> BTreeMap<String, GroupReport>
 
     // A trend sums up all topics of a group, so it cannot be shown in part.
     reports.retain(|id, _| {
-        call.check_group(Operation::Describe, id).is_ok()
-            && groups.topics(id).all(|topic| call.check_topic(Operation::Describe, topic).is_ok())
+        call.may(Operation::Describe, ResourceType::Group, id)
+            && groups.topics(id).all(|topic| call.may_describe_topic(topic))
     });
     reports
 }

@@ -14,7 +14,7 @@ use klamm_evidence::history::{
 use klamm_monitor::history::{copying, millis};
 use klamm_private::Outcome;
 use klamm_protocol::ErrorCode;
-use klamm_security::acl::Operation;
+use klamm_security::acl::{Operation, ResourceType};
 use std::time::Duration;
 
 /// The longest wait for the newest events of the voters. A reader waits at least twice as long for this broker.
@@ -37,7 +37,7 @@ pub fn rates(call: &Call, topic: Option<&str>, span_millis: u64) -> Outcome<Rate
 
     // Deleted topics and those that did not fit have no name to check.
     Ok(rates.total(now, span_millis, |id| match id.and_then(|id| image.topic_by_id(id)) {
-        Some(topic) => call.check_topic(Operation::Describe, &topic.name).is_ok(),
+        Some(topic) => call.may_describe_topic(&topic.name),
         None => call.may_on_cluster(Operation::Describe),
     }))
 }
@@ -49,7 +49,7 @@ pub fn writers(call: &Call) -> WritersAnswer {
     let image = call.broker.metadata.image();
     let visible = items.into_iter().filter_map(|(id, writer)| {
         let name = &image.topic_by_id(id)?.name;
-        call.check_topic(Operation::Describe, name).ok()?;
+        call.may_describe_topic(name).then_some(())?;
         Some(Writer { topic: name.to_string(), ..writer })
     });
     Answer { head, items: visible.collect() }
@@ -62,22 +62,28 @@ pub async fn timeline(call: &Call, period: Period) -> TimelineAnswer {
     let file_error = call.broker.history.file_error();
 
     let journal = call.broker.history.journal.lock();
-    let head = Coverage { begins: journal.begins(), is_full: journal.is_full(), voters, file_error };
+    let head = Coverage {
+        begins: journal.begins(),
+        is_full: journal.is_full(),
+        voters,
+        file_error,
+        full_kinds: journal.full_kinds(),
+    };
     let events = journal.within(period);
     drop(journal);
 
-    let visible = events.into_iter().filter_map(|event| event.visible(|access| check(call, access).is_ok()));
+    let visible = events.into_iter().filter_map(|event| event.visible(|access| may_see(call, access)));
     Answer { head, items: visible.collect() }
 }
 
-fn check(call: &Call, access: &Access) -> Result<(), ErrorCode> {
+fn may_see(call: &Call, access: &Access) -> bool {
     match access {
-        Access::Cluster => Ok(()),
-        Access::ClusterConfigs => call.check_cluster(Operation::DescribeConfigs),
-        Access::Topic(name) => call.check_topic(Operation::Describe, name),
-        Access::TopicConfigs(name) => call.check_topic(Operation::DescribeConfigs, name),
-        Access::GroupConfigs(name) => call.check_group(Operation::DescribeConfigs, name),
-        Access::Admin => call.check_cluster(Operation::Alter),
+        Access::Cluster => true,
+        Access::ClusterConfigs => call.may_on_cluster(Operation::DescribeConfigs),
+        Access::Topic(name) => call.may_describe_topic(name),
+        Access::TopicConfigs(name) => call.may(Operation::DescribeConfigs, ResourceType::Topic, name),
+        Access::GroupConfigs(name) => call.may(Operation::DescribeConfigs, ResourceType::Group, name),
+        Access::Admin => call.may_on_cluster(Operation::Alter),
     }
 }
 

@@ -3,7 +3,6 @@
 use crate::api::call::Call;
 use klamm_metadata::Resource;
 use klamm_private::TopicLineage;
-use klamm_security::acl::Operation;
 use klamm_types::{Lineage, Str};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 pub fn describe(call: &Call, names: Vec<Str>) -> BTreeMap<Str, TopicLineage> {
     let image = call.broker.metadata.image();
     let lineage = |name: &Str| {
-        let topic = image.topic(name).filter(|_| call.check_topic(Operation::Describe, name).is_ok())?;
+        let topic = image.topic(name).filter(|_| call.may_describe_topic(name))?;
         let all = image.config(&Resource::topic(name.clone()));
         let own = all.iter().filter(|(key, _)| key.starts_with(Lineage::KEY));
         let settings = own.map(|(key, value)| (key.to_string(), value.to_string())).collect();

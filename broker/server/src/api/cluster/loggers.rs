@@ -14,7 +14,7 @@ use klamm_protocol::{
 use klamm_security::acl::Operation as AclOperation;
 use klamm_types::Str;
 
-pub(super) const RESOURCE_TYPE: i8 = 8;
+pub const RESOURCE_TYPE: i8 = 8;
 
 /// Kafka's `DYNAMIC_BROKER_LOGGER_CONFIG`.
 const SOURCE: i8 = 6;

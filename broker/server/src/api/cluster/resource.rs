@@ -6,7 +6,7 @@ use crate::{
 };
 use klamm_metadata::{Resource, ResourceKind, decide::Refused};
 use klamm_protocol::ErrorCode;
-use klamm_security::acl::Operation;
+use klamm_security::acl::{Operation, ResourceType};
 use klamm_types::{BrokerId, Str};
 
 /// Parses the resource of a request.
@@ -41,6 +41,15 @@ pub(super) fn check_permission(
         Some(ResourceKind::Broker | ResourceKind::ClientMetrics) | None => call.check_cluster(operation),
     };
     checked.map_err(|error| Refused::new(error, error.message()))
+}
+
+/// Like `check_permission`, without recording a denial.
+pub fn may_alter(call: &Call, kind: i8, name: &str) -> bool {
+    match ResourceKind::from_wire(kind) {
+        Some(ResourceKind::Topic) => call.may(Operation::AlterConfigs, ResourceType::Topic, name),
+        Some(ResourceKind::Group) => call.may(Operation::AlterConfigs, ResourceType::Group, name),
+        _ => call.may_on_cluster(Operation::AlterConfigs),
+    }
 }
 
 /// Checks the permission for a change of settings, and what only this broker can check: that the settings are its own, and that it can use

@@ -21,8 +21,7 @@ pub async fn handle(
         return consumer_heartbeat_error(refused);
     }
     let member = Arc::clone(&call);
-    let may_describe =
-        TopicFilter(Arc::new(move |topic| member.check_topic(Operation::Describe, topic).is_ok()));
+    let may_describe = TopicFilter(Arc::new(move |topic| member.may_describe_topic(topic)));
     let fresh = if request.member_id.is_empty() { call.broker.node.world.uuid() } else { Default::default() };
     let patience = call.connection.heartbeat_patience();
     let beat = Request::ConsumerHeartbeat(ConsumerHeartbeat { request, fresh, may_describe, patience });

@@ -3,7 +3,7 @@
 use crate::api::call::Call;
 use klamm_group::Request;
 use klamm_protocol::{ErrorCode, ListGroupsRequest, ListGroupsResponse, list_groups_response::ListedGroup};
-use klamm_security::acl::Operation;
+use klamm_security::acl::{Operation, ResourceType};
 use std::sync::Arc;
 
 pub async fn handle(call: Arc<Call>, request: ListGroupsRequest) -> ListGroupsResponse {
@@ -21,7 +21,7 @@ pub async fn handle(call: Arc<Call>, request: ListGroupsRequest) -> ListGroupsRe
         }
     }
     if !call.may_on_cluster(Operation::Describe) {
-        response.groups.retain(|group| call.check_group(Operation::Describe, &group.group_id).is_ok());
+        response.groups.retain(|group| call.may(Operation::Describe, ResourceType::Group, &group.group_id));
     }
     response
 }

@@ -68,7 +68,7 @@ async fn fetch(
     }
     let mut response = ask_coordinator(call, group, require_stable).await;
     if lists_all {
-        response.topics.retain(|topic| call.check_topic(Operation::Describe, &topic.name).is_ok());
+        response.topics.retain(|topic| call.may_describe_topic(&topic.name));
     }
     if by_id {
         let image = call.broker.metadata.image();

@@ -42,7 +42,7 @@ const READ_COMMITTED: i8 = 1;
 type Outcome = Result<ReadResult, ErrorCode>;
 
 pub async fn handle(call: Arc<Call>, request: FetchRequest) -> FetchResponse {
-    let is_replica = || call.is_between_brokers() && call.may_on_cluster(Operation::ClusterAction);
+    let is_replica = || call.is_between_brokers() && call.check_cluster(Operation::ClusterAction).is_ok();
     if let Some(follower) = follower_of(&call, &request) {
         if !is_replica() {
             return authorization_error(&request);

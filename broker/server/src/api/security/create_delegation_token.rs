@@ -46,7 +46,7 @@ pub async fn decide(
         token_id: new.id,
         ..Default::default()
     };
-    call.broker.controller.decide(move |_| Decision { records: vec![token.into()], answer }).await
+    call.controller().decide(move |_| Decision { records: vec![token.into()], answer }).await
 }
 
 pub fn error_response(_: &CreateDelegationTokenRequest, error: &Refused) -> CreateDelegationTokenResponse {
@@ -65,7 +65,7 @@ fn new_token(call: &Call, request: &CreateDelegationTokenRequest) -> Result<NewT
         Some(name) => user(request.owner_principal_type.as_deref().unwrap_or_default(), name)?,
         None => user(requester.type_name(), requester.name())?,
     };
-    if owner != requester && !call.may(Operation::CreateTokens, ResourceType::User, owner.as_str()) {
+    if owner != requester && !call.check(Operation::CreateTokens, ResourceType::User, owner.as_str()) {
         return Err(ErrorCode::DelegationTokenAuthorizationFailed);
     }
     // A delegation token has no groups, so its holder would escape the ACLs that deny them.

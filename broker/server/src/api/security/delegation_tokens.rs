@@ -50,11 +50,11 @@ pub async fn change(
         Err(error) => return Ok(Err(error)),
     };
     let (client, now) = (call.client.principal.clone(), call.broker.node.world.clock.system_time());
-    let decided =
-        call.broker.controller.decide(move |image| match rules.change(image, &id, &client, change, now) {
-            Ok((record, end)) => Decision { records: vec![record], answer: Ok(end) },
-            Err(code) => Decision { records: Vec::new(), answer: Err(refusal(code)) },
-        });
+    let controller = call.controller();
+    let decided = controller.decide(move |image| match rules.change(image, &id, &client, change, now) {
+        Ok((record, end)) => Decision { records: vec![record], answer: Ok(end) },
+        Err(code) => Decision { records: Vec::new(), answer: Err(refusal(code)) },
+    });
     decided.await
 }
 

@@ -73,7 +73,7 @@ async fn select(call: &Call, group: &RequestedGroup) -> Result<Vec<Topic>, Refus
     };
     let topics = partitions.chunk_by(|a, b| a.0 == b.0).filter_map(|partitions| {
         let topic = image.topic_by_id(TopicId(partitions[0].0))?;
-        call.check_topic(Operation::Describe, &topic.name).ok()?;
+        call.may_describe_topic(&topic.name).then_some(())?;
         let partitions = partitions.iter().map(|(_, index)| blank(*index, &Ok(()))).collect();
         Some(Topic { topic_name: topic.name.clone(), topic_id: topic.id.0, partitions })
     });

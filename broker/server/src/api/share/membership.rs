@@ -82,7 +82,7 @@ async fn describe_group(call: &Call, id: &Str, with_operations: bool) -> Result<
     admit(call, Operation::Describe, id)?;
     let group = ask_group(call, id, ShareRequest::Describe).await?.described.unwrap_or_default();
     let mut topics = group.members.iter().flat_map(|member| &member.assignment.topic_partitions);
-    if !topics.all(|topic| call.may(Operation::Describe, ResourceType::Topic, &topic.topic_name)) {
+    if !topics.all(|topic| call.check(Operation::Describe, ResourceType::Topic, &topic.topic_name)) {
         let message = "the group reads a topic that the client may not describe";
         return Err(Refused::new(ErrorCode::TopicAuthorizationFailed, message));
     }

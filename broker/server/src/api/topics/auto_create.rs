@@ -3,7 +3,7 @@
 
 use super::create_topics;
 use crate::{
-    api::{call::Call, forward},
+    api::{audit::Pending, call::Call, forward},
     state::{Broker, OwnTopics},
 };
 use klamm_metadata::decide::{
@@ -109,8 +109,14 @@ async fn request(call: &Arc<Call>, topics: Vec<CreatableTopic>) -> Result<(), Re
     if request.topics.is_empty() {
         return Ok(());
     }
+
+    let audit = (!call.client.is_member()).then(|| Pending::begin(call, &request));
     let response =
         forward::forward(call, &request, create_topics::decide, create_topics::error_response).await;
+    if let Some(audit) = audit {
+        audit.finish::<CreateTopicsRequest>(call, &response);
+    }
+
     let existing = [ErrorCode::None, ErrorCode::TopicAlreadyExists].map(ErrorCode::code);
     let (created, failed): (Vec<_>, Vec<_>) =
         response.topics.into_iter().partition(|topic| existing.contains(&topic.error_code));

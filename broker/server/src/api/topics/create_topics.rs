@@ -14,7 +14,7 @@ use klamm_protocol::{
     create_topics_request::CreatableTopic,
     create_topics_response::{CreatableTopicConfigs, CreatableTopicResult},
 };
-use klamm_security::acl::Operation;
+use klamm_security::acl::{Operation, ResourceType};
 use klamm_settings::{ConfigDescription, Layers};
 use klamm_types::{BrokerId, PartitionIndex, Str, TopicId};
 use std::{collections::BTreeSet, sync::Arc};
@@ -75,10 +75,8 @@ fn refuse_topics(call: &Call, request: &mut CreateTopicsRequest) -> Vec<Creatabl
 
 /// Removes the settings of a created topic if the client may not describe them (KIP-525).
 pub(super) fn hide_configs(call: &Call, topic: &mut CreatableTopicResult) {
-    if let Err(error) = call.check_topic(Operation::DescribeConfigs, &topic.name)
-        && topic.error_code == 0
-    {
-        topic.topic_config_error_code = error.code();
+    if !call.may(Operation::DescribeConfigs, ResourceType::Topic, &topic.name) && topic.error_code == 0 {
+        topic.topic_config_error_code = ErrorCode::TopicAuthorizationFailed.code();
         topic.configs = Some(Vec::new());
         (topic.num_partitions, topic.replication_factor) = (-1, -1);
     }

@@ -85,7 +85,7 @@ fn refuse_topics(
     for topic in topics {
         let target = resolve(image, &topic);
         let name = target.name.as_deref().unwrap_or_default();
-        let is_visible = || call.check_topic(Operation::Describe, name).is_ok();
+        let is_visible = || call.may_describe_topic(name);
         let exists = image.topic(name).is_some();
         match call.check_topic(Operation::Delete, name) {
             Err(error) if exists || (topic.name.is_some() && !is_visible()) => {

@@ -44,6 +44,10 @@ pub async fn handle(
     };
     let mut refused = Vec::new();
     names.retain(|name| {
+        if lists_all {
+            return call.may_describe_topic(name);
+        }
+
         let checked = call.check_topic(Operation::Describe, name);
         refused.extend(checked.err().map(|error| DescribeTopicPartitionsResponseTopic {
             error_code: error.code(),
@@ -60,9 +64,7 @@ pub async fn handle(
         topic.is_internal = klamm_metadata::decide::is_internal(name);
         topic.topic_authorized_operations = call.authorized_operations(true, ResourceType::Topic, name);
     }
-    if !lists_all {
-        topics.extend(refused);
-    }
+    topics.extend(refused);
     DescribeTopicPartitionsResponse { topics, next_cursor, ..Default::default() }
 }
 

@@ -97,7 +97,7 @@ impl TopicLookup {
 /// All topics that the client may describe.
 fn all(call: &Call) -> Vec<TopicLookup> {
     let image = call.broker.metadata.image();
-    let visible = image.topics().filter(|topic| call.check_topic(Operation::Describe, &topic.name).is_ok());
+    let visible = image.topics().filter(|topic| call.may_describe_topic(&topic.name));
     visible.map(|topic| TopicLookup::Topic(Arc::clone(topic))).collect()
 }
 

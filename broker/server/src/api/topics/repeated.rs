@@ -12,7 +12,7 @@ use klamm_protocol::{
     CreatePartitionsRequest, CreatePartitionsResponse, CreateTopicsRequest, CreateTopicsResponse,
     DeleteTopicsResponse, ErrorCode, create_topics_request::CreatableTopic,
 };
-use klamm_security::acl::Operation;
+use klamm_security::acl::{Operation, ResourceType};
 use klamm_types::{PartitionIndex, TopicId};
 use std::{any::Any, collections::BTreeMap};
 
@@ -105,7 +105,7 @@ fn correct_deletions(call: &Call, before: &Image, response: &mut DeleteTopicsRes
         // the controller does not check this permission for a missing topic
         if let Some(topic) = topic
             && (call.may_on_cluster(Operation::Delete)
-                || call.check_topic(Operation::Delete, &topic.name).is_ok())
+                || call.may(Operation::Delete, ResourceType::Topic, &topic.name))
         {
             result.name = Some(topic.name.clone());
             result.topic_id = topic.id.0;

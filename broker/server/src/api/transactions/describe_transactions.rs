@@ -32,6 +32,6 @@ async fn describe(call: &Call, id: Str) -> TransactionState {
         return TransactionState { error_code: error.code(), transactional_id: id, ..Default::default() };
     }
     let mut described = transaction::describe(&call.broker, &id).await;
-    described.topics.retain(|one| call.check_topic(Operation::Describe, &one.topic).is_ok());
+    described.topics.retain(|one| call.may_describe_topic(&one.topic));
     described
 }

@@ -29,6 +29,7 @@ pub async fn handle(call: Arc<Call>, request: InitProducerIdRequest) -> InitProd
 async fn init_idempotent(call: &Call, request: &InitProducerIdRequest) -> Result<Producer, ErrorCode> {
     let may_write = || call.may_on_some(Operation::Write, ResourceType::Topic);
     if !(call.may_on_cluster(Operation::IdempotentWrite) || may_write()) {
+        call.deny_on_cluster(Operation::IdempotentWrite);
         return Err(ErrorCode::ClusterAuthorizationFailed);
     }
     expected_producer(request)?;

@@ -2,7 +2,7 @@
 
 use crate::{api::call::Call, transaction};
 use klamm_protocol::{ListTransactionsRequest, ListTransactionsResponse};
-use klamm_security::acl::Operation;
+use klamm_security::acl::{Operation, ResourceType};
 use std::sync::Arc;
 
 pub async fn handle(call: Arc<Call>, request: ListTransactionsRequest) -> ListTransactionsResponse {
@@ -11,7 +11,9 @@ pub async fn handle(call: Arc<Call>, request: ListTransactionsRequest) -> ListTr
         transaction::confirm_complete(&mut response);
     } else {
         let listed = &mut response.transaction_states;
-        listed.retain(|one| call.check_transactional_id(Operation::Describe, &one.transactional_id).is_ok());
+        listed.retain(|one| {
+            call.may(Operation::Describe, ResourceType::TransactionalId, &one.transactional_id)
+        });
     }
     response
 }

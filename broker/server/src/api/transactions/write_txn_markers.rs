@@ -13,6 +13,7 @@ use std::sync::Arc;
 pub async fn handle(call: Arc<Call>, request: WriteTxnMarkersRequest) -> WriteTxnMarkersResponse {
     let is_allowed = call.may_on_cluster(Operation::Alter) || call.may_on_cluster(Operation::ClusterAction);
     if !is_allowed {
+        call.deny_on_cluster(Operation::Alter);
         let refused =
             |marker| marker_result(marker, std::iter::repeat(ErrorCode::ClusterAuthorizationFailed));
         return WriteTxnMarkersResponse { markers: request.markers.iter().map(refused).collect() };

@@ -23,7 +23,8 @@ pub trait Accounts: Sync {
     /// The `sasl.jaas.config` of PLAIN on a listener, with the dynamic settings.
     fn plain_users(&self, listener: &str) -> Option<Str>;
 
-    fn count_failed_login(&self);
+    /// `user` is set only if it exists: any other name may be a password in the wrong field.
+    fn record_failed_login(&self, host: &str, user: Option<&str>, reason: String);
 }
 
 /// A valid delegation token.

@@ -78,7 +78,28 @@ impl Server {
     }
 }
 
+impl super::SaslListener {
+    pub(super) fn has_user(&self, accounts: &dyn Accounts, name: &str) -> bool {
+        self.offers.values().any(|offer| match &offer.server {
+            Server::Plain(server) => server.knows(accounts, name),
+            Server::Scram(mechanism) => accounts.scram_credential(&name.into(), *mechanism).is_some(),
+            _ => false,
+        })
+    }
+}
+
 impl Exchange {
+    /// The user whose password this message is meant to prove.
+    pub fn claimed_user(&self, message: &[u8]) -> Option<String> {
+        match self {
+            Exchange::Plain(_) => {
+                klamm_security::plain::Message::parse(message).ok().map(|message| message.user)
+            }
+            Exchange::ScramFinal(_, identity) => Some(identity.principal.name().to_owned()),
+            _ => None,
+        }
+    }
+
     pub async fn handle(
         self,
         accounts: &dyn Accounts,

@@ -12,7 +12,9 @@ use super::{
 };
 use base64::{Engine, prelude::BASE64_STANDARD};
 use klamm_security::{
-    Mechanism, Secret, oauth, plain,
+    Mechanism, Secret,
+    acl::host_of,
+    oauth, plain,
     scram::{self, Credential},
 };
 use klamm_types::{Mono, Str, decode_text_or_latin1};
@@ -62,8 +64,10 @@ impl ListenerAuthentication {
         address: IpAddr,
     ) -> Option<HttpLogin> {
         let sasl = self.sasl.as_deref()?;
+        let mut claimed = None;
         let identity = match credentials {
             HttpCredentials::Basic { user, password } => {
+                claimed = Some(user.clone());
                 let message = plain::Message { authorization_id: String::new(), user, password };
                 sasl.check_password(accounts, message).await
             }
@@ -73,8 +77,8 @@ impl ListenerAuthentication {
             }
         };
         let Some(Identity { principal, expires, has_token }) = identity else {
-            accounts.count_failed_login();
-            tracing::info!(client = %address, "a client failed to authenticate over HTTP");
+            let user = claimed.as_deref().filter(|name| sasl.has_user(accounts, name));
+            accounts.record_failed_login(&host_of(address), user, "wrong credentials over HTTP".to_owned());
             accounts.world().sleep(sasl.failure_delay).await;
             return None;
         };

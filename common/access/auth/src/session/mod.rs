@@ -158,10 +158,11 @@ impl Session {
                 "SaslAuthenticate needs a SaslHandshake before it",
             ));
         };
+        let user = exchange.claimed_user(message);
         let step = exchange.handle(accounts, &sasl.workers, message).await;
         let failed = |error: AuthenticationError| {
-            accounts.count_failed_login();
-            tracing::info!(client = %self.client.host, mechanism = mechanism.name(), %error, "a client failed to authenticate");
+            let user = user.as_deref().filter(|name| sasl.has_user(accounts, name));
+            accounts.record_failed_login(&self.client.host, user, format!("{}: {error}", mechanism.name()));
             Refused::new(ErrorCode::SaslAuthenticationFailed, error.for_client(mechanism.name()))
         };
         match step.map_err(failed)? {

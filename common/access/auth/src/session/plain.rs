@@ -52,6 +52,11 @@ impl PlainServer {
         workers.run(move || message.authenticate_with(credential.as_deref()).map(|()| message.user)).await
     }
 
+    pub fn knows(&self, accounts: &dyn Accounts, user: &str) -> bool {
+        self.users(accounts).is_ok_and(|users| users.has_password(user))
+            || accounts.scram_credential(&user.into(), SCRAM).is_some()
+    }
+
     fn users(&self, accounts: &dyn Accounts) -> Result<Arc<Users>, String> {
         let line = accounts.plain_users(&self.listener).filter(|line| !line.is_empty());
         let mut users = self.users.lock();

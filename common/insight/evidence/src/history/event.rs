@@ -1,5 +1,6 @@
 //! One entry of the timeline. Its JSON is stored in files and exchanged between versions.
 
+use super::audit::AuditEvent;
 use serde::{Deserialize, Serialize};
 
 /// With this limit for each text, an event fits into a string of the protocol even if JSON escapes every byte.
@@ -58,6 +59,9 @@ pub struct Event {
     /// Some of the affected partitions, and the number of all.
     pub examples: Vec<(String, i32)>,
     pub partitions: usize,
+    /// The fields of an audit event, except for its principal and its detail. Copies by earlier versions lack them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub audit: Option<Box<AuditEvent>>,
 }
 
 impl Event {
@@ -71,6 +75,12 @@ impl Event {
         self.detail.take_if(|_| !may(&Access::Admin));
 
         may(&self.access).then_some(self)
+    }
+
+    /// `user` is a principal, or the name of a `User`.
+    #[must_use]
+    pub fn is_by(&self, user: &str) -> bool {
+        self.principal.as_deref().is_some_and(|own| own == user || own.strip_prefix("User:") == Some(user))
     }
 
     /// Returns the text with its detail and its partitions.

@@ -4,7 +4,7 @@
 //! also gets an arrival number, by which the file's writer and other nodes ask for what is new to them.
 
 use super::{
-    Answer,
+    Answer, audit,
     event::{Event, EventId},
     period::Period,
     to_json,
@@ -12,8 +12,19 @@ use super::{
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// The limit of the memory. The same events take less in a file.
-pub const BYTES_MAX: usize = 2 << 20;
+/// The memory for each kind of audit event, so that none pushes out another. The first row is for all other events.
+const SPACES: [(&str, usize); 7] = [
+    ("", 2 << 20),
+    (audit::CHANGE, 2 << 20),
+    (audit::OFFSETS, 512 << 10),
+    (audit::REPORT, 512 << 10),
+    (audit::REFUSAL, 512 << 10),
+    (audit::REPEATS, 256 << 10),
+    (audit::UNKNOWN, 256 << 10),
+];
+
+/// The sum of the spaces. The same events take less in a file.
+pub const BYTES_MAX: usize = 6 << 20;
 
 /// What an event costs besides its JSON, with half-empty nodes in both maps.
 const OVERHEAD_BYTES: usize = 200;
@@ -33,10 +44,27 @@ pub type Page = Answer<Cursor, Event>;
 pub struct Journal {
     node: i32,
     end: Cursor,
+    spaces: [Space; SPACES.len()],
+    /// The index of the space, and the id.
+    arrivals: BTreeMap<u64, (usize, EventId)>,
+}
+
+struct Space {
+    kind: &'static str,
     /// The arrival number and the JSON of each event, which takes less memory than its fields.
     events: BTreeMap<EventId, (u64, Box<str>)>,
-    arrivals: BTreeMap<u64, EventId>,
     bytes: usize,
+    bytes_max: usize,
+}
+
+impl Space {
+    fn begins(&self) -> Option<i64> {
+        self.events.keys().next().map(|id| id.at)
+    }
+
+    fn is_full(&self) -> bool {
+        self.bytes + EVENT_BYTES_MAX > self.bytes_max
+    }
 }
 
 impl Journal {
@@ -45,9 +73,13 @@ impl Journal {
         Self {
             node,
             end: Cursor { run, arrival: 0 },
-            events: BTreeMap::new(),
+            spaces: SPACES.map(|(kind, bytes_max)| Space {
+                kind,
+                events: BTreeMap::new(),
+                bytes: 0,
+                bytes_max,
+            }),
             arrivals: BTreeMap::new(),
-            bytes: 0,
         }
     }
 
@@ -59,23 +91,25 @@ impl Journal {
         self.insert(&event);
     }
 
-    /// Adds an event that has its id. At the limit the oldest events are dropped.
+    /// Adds an event that has its id. At the limit the oldest events of its space are dropped.
     pub fn insert(&mut self, event: &Event) {
-        if self.events.contains_key(&event.id) {
+        let index = self.spaces.iter().position(|space| space.kind == event.kind).unwrap_or(0);
+        let space = &mut self.spaces[index];
+        if space.events.contains_key(&event.id) {
             return;
         }
 
         let json = to_json(event);
-        self.bytes += json.len() + OVERHEAD_BYTES;
-        self.events.insert(event.id, (self.end.arrival, json.as_str().into()));
-        self.arrivals.insert(self.end.arrival, event.id);
+        space.bytes += json.len() + OVERHEAD_BYTES;
+        space.events.insert(event.id, (self.end.arrival, json.as_str().into()));
+        self.arrivals.insert(self.end.arrival, (index, event.id));
         self.end.arrival += 1;
 
-        while self.bytes > BYTES_MAX
-            && let Some((_, (arrival, json))) = self.events.pop_first()
+        while space.bytes > space.bytes_max
+            && let Some((_, (arrival, json))) = space.events.pop_first()
         {
             self.arrivals.remove(&arrival);
-            self.bytes -= json.len() + OVERHEAD_BYTES;
+            space.bytes -= json.len() + OVERHEAD_BYTES;
         }
     }
 
@@ -84,21 +118,29 @@ impl Journal {
         self.end
     }
 
-    /// The time of the oldest event.
+    /// The time of the oldest event that is no audit event.
     #[must_use]
     pub fn begins(&self) -> Option<i64> {
-        self.events.keys().next().map(|id| id.at)
+        self.spaces[0].begins()
     }
 
-    /// Returns true if events may have been dropped, also by an earlier run.
+    /// Returns true if such events may have been dropped, also by an earlier run.
     #[must_use]
     pub fn is_full(&self) -> bool {
-        self.bytes + EVENT_BYTES_MAX > BYTES_MAX
+        self.spaces[0].is_full()
+    }
+
+    /// The kinds of which audit events may have been dropped, each with the time of its oldest one.
+    #[must_use]
+    pub fn full_kinds(&self) -> BTreeMap<String, i64> {
+        let full = self.spaces[1..].iter().filter(|space| space.is_full());
+        full.filter_map(|space| Some((space.kind.to_owned(), space.begins()?))).collect()
     }
 
     #[must_use]
     pub fn within(&self, period: Period) -> Vec<Event> {
-        let found = self.events.iter().filter(|(id, _)| (period.since..=period.until).contains(&id.at));
+        let all = self.spaces.iter().flat_map(|space| &space.events);
+        let found = all.filter(|(id, _)| (period.since..=period.until).contains(&id.at));
         found.map(|(_, (_, json))| from_json(json)).collect()
     }
 
@@ -124,7 +166,7 @@ impl Journal {
     /// A cursor of another run means all events.
     fn arrived_since(&self, from: Cursor) -> impl Iterator<Item = &(u64, Box<str>)> {
         let first = if from.run == self.end.run { from.arrival } else { 0 };
-        self.arrivals.range(first..).map(|(_, id)| &self.events[id])
+        self.arrivals.range(first..).map(|(_, (index, id))| &self.spaces[*index].events[id])
     }
 }
 
@@ -185,8 +227,20 @@ mod tests {
 
         assert!(full.is_full() && !old.is_full() && begins > Some(0));
         assert_eq!(full.begins(), begins);
-        assert_eq!(full.arrivals.len(), full.events.len());
+        assert_eq!(full.arrivals.len(), full.spaces[0].events.len());
         assert!(full.lines(Cursor::default()).len() < BYTES_MAX);
+    }
+
+    #[test]
+    fn denials_push_out_only_denials() {
+        let mut journal = journal(7, 0..1);
+        let event = |result| Event::from(audit::AuditEvent { result, ..Default::default() });
+        journal.record(1, event(audit::AuditResult::Succeeded));
+        (2..8000).for_each(|at| journal.record(at, event(audit::AuditResult::Denied)));
+
+        assert_eq!(journal.within(Period { since: 0, until: 100 }).len(), 2);
+        assert_eq!(Vec::from_iter(journal.full_kinds().into_keys()), [audit::REFUSAL]);
+        assert_eq!(SPACES.iter().map(|(_, bytes)| bytes).sum::<usize>(), BYTES_MAX);
     }
 
     #[test]

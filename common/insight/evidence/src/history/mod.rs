@@ -3,6 +3,7 @@
 //!
 //! The first value of a response is a head in JSON, and each further one an item, because a string has at most 32 KiB.
 
+pub mod audit;
 pub mod event;
 pub mod journal;
 pub mod period;

@@ -18,6 +18,9 @@ pub struct Coverage {
     /// The other voters, each with the reason why its events could not be copied just now.
     pub voters: BTreeMap<i32, Option<String>>,
     pub file_error: Option<String>,
+    /// Like `is_full` and `begins`, for the kinds of audit events.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub full_kinds: BTreeMap<String, i64>,
 }
 
 pub type TimelineAnswer = Answer<Coverage, Event>;
@@ -35,8 +38,13 @@ pub struct Timeline {
 impl Timeline {
     #[must_use]
     pub fn merge(period: Period, answers: &Answers<TimelineAnswer>) -> Self {
-        let all = answered(answers).flat_map(|(_, answer)| &answer.items);
-        let events: BTreeMap<_, _> = all.map(|event| (event.id, event)).collect();
+        let mut events = BTreeMap::new();
+        for event in answered(answers).flat_map(|(_, answer)| &answer.items) {
+            // A copy by an earlier version must not replace the whole event.
+            if event.audit.is_some() || !events.contains_key(&event.id) {
+                events.insert(event.id, event);
+            }
+        }
 
         let mut gaps = describe_missing("Events", answers);
         gaps.extend(missing_controllers(answers));
@@ -51,6 +59,12 @@ impl Timeline {
                 gaps.push(format!(
                     "Broker {id} is at its size limit, and keeps no events before {}.",
                     utc(begins)
+                ));
+            }
+            for (kind, begins) in head.full_kinds.iter().filter(|(_, begins)| **begins >= period.since) {
+                gaps.push(format!(
+                    "Broker {id} keeps no {kind} events before {}; see its log.",
+                    utc(*begins)
                 ));
             }
             if let Some(error) = &head.file_error {
@@ -92,7 +106,7 @@ mod tests {
             let voters = [3, 8, 9].map(|id| (id, silent.contains(&id).then(|| "refused".to_owned()))).into();
             let event =
                 |at: &i64| Event { id: EventId { at: *at, ..Default::default() }, ..Default::default() };
-            let head = Coverage { begins: Some(times[0]), is_full, voters, file_error: None };
+            let head = Coverage { begins: Some(times[0]), is_full, voters, ..Default::default() };
             let values = Answer { head, items: times.iter().map(event).collect() }.encode();
             Ok(TimelineAnswer::decode(values.iter().map(String::as_str)).unwrap())
         };
