@@ -237,6 +237,20 @@ fn check_group_features(image: &Image) -> Result<(), Refused> {
     Err(Refused::new(ErrorCode::InvalidRequest, text))
 }
 
+/// Hidden settings decide what is kept and what is deleted. A client can only repair a malformed one, and give up
+/// the group offsets of a restored topic.
+fn check_hidden(image: &Image, resource: &Resource, name: &Str, value: Option<&Str>) -> Result<(), Refused> {
+    let is_repair = image.malformed.contains(&(resource.clone(), name.clone()));
+    let gives_up_offsets = *name == super::GroupRestore::SETTING && value.is_none();
+
+    let text = match hidden::class(name).filter(|_| !is_repair && !gives_up_offsets) {
+        None => return Ok(()),
+        Some(Class::Migration) => format!("only `klamm migrate` changes {name}"),
+        Some(_) => format!("{name} is an internal setting, which only the cluster itself changes"),
+    };
+    Err(Refused::new(ErrorCode::InvalidRequest, text))
+}
+
 /// Validates the `touched` settings and their combination. Returns the records from the present settings to `values`.
 fn changed_to(
     image: &Image,
@@ -249,13 +263,7 @@ fn changed_to(
         super::migration::check_settings(image, image.config(resource), &values)?;
     }
     for name in touched {
-        let is_repair = image.malformed.contains(&(resource.clone(), Str::clone(name)));
-        if hidden::class(name) == Some(Class::Migration) && !is_repair {
-            return Err(Refused::new(
-                ErrorCode::InvalidRequest,
-                format!("only `klamm migrate` changes {name}"),
-            ));
-        }
+        check_hidden(image, resource, name, values.get(*name))?;
         let Some(value) = values.get(*name) else { continue };
         if hidden::is_malformed(resource, name, value) {
             let text = format!("{name} is an internal setting, and this value is malformed");

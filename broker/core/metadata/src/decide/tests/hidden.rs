@@ -236,6 +236,22 @@ fn a_malformed_value_stops_deletions_until_it_is_repaired() {
 }
 
 #[test]
+fn a_client_cannot_change_a_valid_value() {
+    let all = Resource::all_brokers();
+    for (resource, name, value) in [
+        (&all, "klamm.bucket.hold.audit", "7,1,1798921316942"),
+        (&all, "klamm.restore.stage", "done"),
+        (&topic(), "klamm.restored.at", "9"),
+    ] {
+        let image = with(&cluster(), resource, name, value);
+        for operation in [Operation::Delete, Operation::Set] {
+            let alteration = Alteration { name: name.into(), operation, value: Some(value.into()) };
+            assert!(alter_configs(&image, resource, &[alteration], &Values::new()).is_err(), "{name}");
+        }
+    }
+}
+
+#[test]
 fn a_malformed_value_is_not_overwritten() {
     let broken = |name: &str| with(&cluster(), &Resource::all_brokers(), name, "x");
     assert!(BucketClaim::begin(&broken("klamm.bucket.token"), Uuid([1; 16])).is_empty());
