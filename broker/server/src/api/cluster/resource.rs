@@ -61,6 +61,10 @@ pub(super) async fn check_changes(
     changes: Vec<(Str, Option<Str>)>,
 ) -> Result<(), Refused> {
     check_permission(call, Operation::AlterConfigs, kind, name)?;
+    if ResourceKind::from_wire(kind) == Some(ResourceKind::Group) {
+        return check_dead_letter_topic(call, name, &changes);
+    }
+
     // The next checks open files that the changes name. The permission for a topic or a group must not reach them.
     // A controller listener takes the settings of any broker (KIP-919), whose files are elsewhere.
     if ResourceKind::from_wire(kind) != Some(ResourceKind::Broker) || call.scope == Scope::Controller {
@@ -68,6 +72,23 @@ pub(super) async fn check_changes(
     }
     check_broker(kind, name, call.broker.node.id)?;
     certificates::check_changes(&call.broker, changes).await
+}
+
+/// The broker writes dead letters with its own permissions, so naming a topic needs the permission to write to it.
+fn check_dead_letter_topic(call: &Call, group: &str, changes: &[(Str, Option<Str>)]) -> Result<(), Refused> {
+    const SETTING: &str = "errors.deadletterqueue.topic.name";
+
+    let image = call.broker.metadata.image();
+    let present = image.config(&Resource { kind: ResourceKind::Group, name: group.into() }).get(SETTING);
+    let new = changes.iter().filter(|(name, value)| *name == SETTING && value.as_ref() != present);
+    let topics = new.filter_map(|(_, value)| value.as_deref()).map(str::trim);
+
+    for topic in topics.filter(|topic| !topic.is_empty()) {
+        call.check_topic(Operation::Write, topic).map_err(|code| {
+            Refused::new(code, format!("{} {SETTING} needs Write on the topic {topic:.249}.", code.message()))
+        })?;
+    }
+    Ok(())
 }
 
 /// Refuses a change of another broker's settings. As in Kafka, each broker accepts only changes of its own.
