@@ -17,7 +17,7 @@ pub struct SourceTable {
     pub deletes: Deletes,
 }
 
-/// Whether the topic of a table gets an event for each deleted row.
+/// Says whether the topic of a table gets an event for each deleted row.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Deletes {
     Sent,
@@ -32,7 +32,8 @@ pub enum Deletes {
 /// table must have none.
 ///
 /// The task stores `id` in its offset, with the snapshot's cursor. Each row that exists at `Ended` has a record
-/// between the poll of the first `Began` with that id and the poll of `Ended`, both included.
+/// between the poll of the first `Began` with that id and the poll of `Ended`, both included. Any record from that poll
+/// on confirms its row, so the poll must have none from before the cause, such as a row with the old key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum SnapshotEvent {
     /// It replaces any earlier snapshot of the table. The table may still wait for its turn.
@@ -44,6 +45,8 @@ pub enum SnapshotEvent {
         cause: String,
         /// False unless it is proven that the earlier records came from this database or its replica.
         is_same_database: bool,
+        /// True if keys may have ended without a delete event. Other consumers than copies then keep them.
+        has_missed_deletes: bool,
     },
     Ended {
         table: String,
