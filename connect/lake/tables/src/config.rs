@@ -393,7 +393,12 @@ impl Config {
 
         if name == self.name {
             let newest_ms = if table.state().files.is_empty() { i64::MIN } else { crate::now_ms() };
-            table.evolution = Evolution { table: name.to_owned(), newest_ms, ..self.evolution.clone() };
+            table.evolution = Evolution {
+                table: name.to_owned(),
+                topic: self.topic.clone(),
+                newest_ms,
+                ..self.evolution.clone()
+            };
             table.keys.forms.renames = self.evolution.rules.renames.clone();
         }
         Ok(table)

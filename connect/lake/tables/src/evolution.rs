@@ -14,7 +14,7 @@ use crate::{
 use arrow_array::RecordBatch;
 use klamm_connect_api::{Damage, Remarks};
 use klamm_connect_core::{
-    evolution::{Finding, History},
+    evolution::{ColumnType, Finding, History},
     nearest,
 };
 use std::sync::Arc;
@@ -26,6 +26,7 @@ pub type Counts = Vec<(String, String, u64)>;
 #[derive(Clone, Default)]
 pub struct Evolution {
     pub table: String,
+    pub topic: String,
     pub rules: Arc<ColumnRules>,
     pub remarks: Remarks,
     /// No row is from a later record.
@@ -66,13 +67,14 @@ impl Evolution {
     }
 
     pub fn report_imprecise_truncate(&self) {
-        self.remarks.record_incident(
+        self.remarks.record_drift(
+            &self.topic,
             &format!("truncate of {}", self.table),
             format!(
                 "{} keeps the rows that were written in the same second as a TRUNCATE, if there were any",
                 self.table
             ),
-            "Delete those that the database no longer has. A topic with one partition has the exact order.",
+            "Run `klamm connect resync SOURCE TABLE`, or delete them. With one partition the order is exact.",
         );
     }
 
@@ -167,7 +169,10 @@ impl Table {
             sealed.migration =
                 Migration::new(&stored, &sealed.schema, &sealed.memo.row, self.format.dialect())?;
         }
-        for conversion in sealed.migration.iter().flat_map(Migration::conversions) {
+        for mut conversion in sealed.migration.iter().flat_map(Migration::conversions) {
+            // A column that is text in its source surprises nobody.
+            let declared = sealed.memo.history.as_ref().and_then(|history| history.kind(&conversion.path));
+            conversion.is_decimal_as_text &= declared != Some(ColumnType::Text);
             self.evolution.remark_on_conversion(&conversion);
         }
         Ok(sealed)

@@ -3,6 +3,7 @@
 mod bounds;
 mod catalog;
 mod changes;
+mod comparison;
 mod config;
 mod error;
 mod evolution;
@@ -22,6 +23,7 @@ mod replay;
 mod restore;
 mod routes;
 mod rows;
+mod scan;
 mod storage;
 mod store;
 mod sweep;

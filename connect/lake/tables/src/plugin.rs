@@ -63,6 +63,10 @@ impl Plugin for TableSink {
         }
     }
 
+    fn keeps_copies(&self) -> bool {
+        true
+    }
+
     fn refresh_interval(&self, settings: &Settings) -> Option<Duration> {
         pattern::is_used(settings).then_some(pattern::REFRESH_INTERVAL)
     }

@@ -209,7 +209,7 @@ impl Replay {
     }
 }
 
-fn headers(batch: &RecordBatch, row: usize) -> Option<Vec<(String, Option<Bytes>)>> {
+pub fn headers(batch: &RecordBatch, row: usize) -> Option<Vec<(String, Option<Bytes>)>> {
     let list = batch.column_by_name("_kafka_headers")?.as_list_opt::<i32>()?.value(row);
     let entries = list.as_struct_opt()?;
     let names = entries.column_by_name("key")?.as_string_opt::<i32>()?;

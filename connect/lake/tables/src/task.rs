@@ -1,32 +1,43 @@
 //! The task: from the partitions of a topic to the commits of its table.
 
+mod copies;
 mod replay;
 
 use crate::{
     changes::{Change, Changes},
+    comparison::Comparison,
     config::Config,
-    history, pattern,
+    history,
+    keys::Digest,
+    pattern,
     restore::Restore,
     rows::{Content, Envelope, Need},
+    scan::Scan,
     table::{Table, random},
     topic::{Log, Pinned, Source},
     values::{Values, restore_micros},
     writer::Writer,
 };
 use klamm_connect_api::{
-    Bookmark, Context, Error, Log as PresentLog, LogId, Logs, MemoryShare, Offsets, Origin, Rejected,
+    Bookmark, Context, Copies, Error, Log as PresentLog, LogId, Logs, MemoryShare, Offsets, Origin, Rejected,
     Relation, Remarks, Result, SinkRecord, SinkTask, Starts, Stored, TopicPartition, async_trait,
 };
 use klamm_connect_commits::{Admission, Applicant, Descent, Owner, Progress};
 use klamm_connect_core::{Data, DataError, Record, Settings, Value};
 use klamm_registry_formats::framing::Part;
-use std::{collections::BTreeMap, sync::Arc, time::Instant};
+use std::{
+    collections::BTreeMap,
+    sync::Arc,
+    time::{Duration, Instant},
+};
 
 /// More rows are committed before their interval ends, however much memory the worker has.
 const BUFFER_BYTES: usize = 32 << 20;
 const RECORDS_PER_MEASUREMENT: usize = 64;
 /// A smaller table is rewritten so quickly that it gathers the changes of a whole interval.
 const SLOW_REWRITE_BYTES: u64 = 8 << 20;
+/// The task does not learn when a verify has ended.
+const COMPARISON_LIFETIME: Duration = Duration::from_secs(120);
 
 pub struct TableTask {
     config: Arc<Config>,
@@ -49,6 +60,9 @@ pub struct TableTask {
     consumed: Offsets,
     has_news: bool,
     remarks: Remarks,
+    scan: Option<Scan>,
+    /// With the time of its last use.
+    comparison: Option<(Comparison, Instant)>,
 }
 
 fn bytes(data: &Data) -> Option<&[u8]> {
@@ -57,6 +71,12 @@ fn bytes(data: &Data) -> Option<&[u8]> {
         Value::String(text) => Some(text.as_bytes()),
         _ => None,
     }
+}
+
+/// Returns it without the place of the record.
+fn envelope_of(record: &Record) -> Envelope<'_> {
+    let headers = record.headers.iter().map(|header| (header.name.as_str(), bytes(&header.data))).collect();
+    Envelope { timestamp_ms: record.timestamp, key: bytes(&record.key), headers, ..Envelope::default() }
 }
 
 /// The log to which the offsets of a table belong.
@@ -93,6 +113,8 @@ impl TableTask {
             consumed: Offsets::new(),
             has_news: false,
             remarks: context.remarks.clone(),
+            scan: None,
+            comparison: None,
         })
     }
 
@@ -119,9 +141,7 @@ impl TableTask {
         if key.is_none() && !record.key.value.is_null() {
             return Err(Error::Fatal("a table needs the bytes of keys: remove key.converter".to_owned()));
         }
-        let headers =
-            record.headers.iter().map(|header| (header.name.as_str(), bytes(&header.data))).collect();
-        let envelope = Envelope { partition, offset, timestamp_ms: record.timestamp, key, headers };
+        let envelope = Envelope { partition, offset, ..envelope_of(record) };
 
         let mut decoded =
             self.values.decode(&record.topic, Part::Value, &record.value, &envelope.headers).await;
@@ -140,7 +160,9 @@ impl TableTask {
         if let (Ok(value), true) = (content, self.writer()?.changes.is_some()) {
             decoded_key = self.values.decode(&record.topic, Part::Key, &record.key, &envelope.headers).await;
             let typed = decoded_key.as_ref().map_err(Error::clone);
-            change = typed.and_then(|typed| Ok(Change::read(Content::of(typed.as_ref(), key), value)?));
+            change = typed.and_then(|typed| {
+                Ok(Change::read(Content::of(typed.as_ref(), key), value)?.with_headers(&envelope))
+            });
             content = change.as_ref().map(Content::Change);
         }
         let content = match content {
@@ -150,17 +172,22 @@ impl TableTask {
         };
 
         while let Some(need) = self.writer()?.push(&envelope, content.clone(), bytes(&record.value))? {
-            match need {
-                Need::Commit => self.commit().await?,
-                Need::LargeColumns => self.writer()?.find_large_columns().await?,
-                Need::Aliases => self.writer()?.follow_keys().await?,
-                Need::KeySchema(id) => {
-                    let schema = self.values.key_schema(&record.topic, id).await?;
-                    self.writer()?.key_schemas.insert(id, schema);
-                }
-            }
+            self.provide(need, &record.topic).await?;
         }
         self.waiting_since.get_or_insert_with(Instant::now);
+        Ok(())
+    }
+
+    async fn provide(&mut self, need: Need, topic: &str) -> Result<()> {
+        match need {
+            Need::Commit => self.commit().await?,
+            Need::LargeColumns => self.writer()?.find_large_columns().await?,
+            Need::Aliases => self.writer()?.follow_keys().await?,
+            Need::KeySchema(id) => {
+                let schema = self.values.key_schema(topic, id).await?;
+                self.writer()?.key_schemas.insert(id, schema);
+            }
+        }
         Ok(())
     }
 
@@ -274,6 +301,7 @@ impl TableTask {
     async fn limit_memory(&mut self) -> Result<()> {
         let Some(writer) = &mut self.writer else { return Ok(()) };
         writer.settle_indexes()?;
+        self.comparison.take_if(|(_, used)| used.elapsed() > COMPARISON_LIFETIME);
 
         // Columns grow by doubling, and a commit copies them.
         let bytes = writer.bytes();
@@ -285,6 +313,10 @@ impl TableTask {
     }
 
     async fn commit(&mut self) -> Result<()> {
+        self.commit_without(&[]).await
+    }
+
+    async fn commit_without(&mut self, deleted: &[Digest]) -> Result<()> {
         if !self.writer()?.tombstones.is_empty()
             && let Err(cause) = self.trim_tombstones().await
         {
@@ -293,7 +325,7 @@ impl TableTask {
 
         let base = self.writer()?.table.state().progress.clone();
         let before = base.notices();
-        if let Err(failure) = self.writer()?.commit().await {
+        if let Err(failure) = self.writer()?.commit_without(deleted).await {
             let stored = self.writer()?.table.state().progress.clone();
             self.writer = None;
 
@@ -358,14 +390,15 @@ impl SinkTask for TableTask {
         let next = history::resume(&mut writer.table, &writer.progress, may_be_copy, starts, &log).await?;
         let is_elsewhere =
             starts.iter().any(|((_, partition), start)| next.offsets[partition] != start.at.offset);
-        let has_notice = next.notices() != writer.progress.notices();
+        let jumps = |progress: &Progress| (progress.missed, progress.rewound, progress.recreated);
+        let has_jumped = jumps(&next) != jumps(&writer.progress);
         writer.progress = next;
         self.has_news = true;
 
         // A restored cluster takes the table only with its first record, so a drill that only reads leaves it alone.
         if is_elsewhere || admission == Admission::Takeover {
             self.commit().await?;
-        } else if has_notice && admission == Admission::Owner {
+        } else if has_jumped && admission == Admission::Owner {
             self.waiting_since.get_or_insert_with(Instant::now);
         }
 
@@ -418,6 +451,10 @@ impl SinkTask for TableTask {
         let offset =
             |partition: &TopicPartition| Some((partition.clone(), *stored.offsets.get(&partition.1)?));
         Ok(consumed.keys().filter(|_| stored.topic_id == read.topic_id).filter_map(offset).collect())
+    }
+
+    fn copies(&mut self) -> Option<&mut dyn Copies> {
+        Some(self)
     }
 
     fn deletes_rows(&self) -> bool {

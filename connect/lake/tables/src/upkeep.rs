@@ -26,6 +26,7 @@ use std::{
 
 const LONGEST_SWEEP_INTERVAL_MS: i64 = 600_000;
 const SHORTEST_IDLE_MS: i64 = 5000;
+const READER_GRACE_MS: i64 = 60_000;
 /// New records wait for a merge, so it takes only this many overdue files.
 const OVERDUE_PER_MERGE: usize = 32;
 const SMALLEST_FILE_BYTES: u64 = 1 << 20;
@@ -64,6 +65,11 @@ impl Upkeep {
     /// The time between two looks at an idle table, or `None` without maintenance.
     pub fn idle_interval_ms(&self) -> Option<i64> {
         self.sweep_interval_ms.map(|interval_ms| interval_ms.max(SHORTEST_IDLE_MS))
+    }
+
+    /// Keeps the replaced files for a while, because a reader still needs them.
+    pub fn postpone_sweep(&mut self) {
+        self.next_sweep_ms = self.next_sweep_ms.max(now_ms() + READER_GRACE_MS);
     }
 
     /// Makes [`Table::needs_upkeep`] look at the table without waiting.

@@ -3,6 +3,7 @@
 //! Two tables have no common commit. So the bad records are stored in a file first, and the commit of the table names
 //! it. Whoever finds that name copies the file into the second table, whose own progress says whether it has it.
 
+mod copies;
 mod errors;
 mod remarks;
 mod upserts;
@@ -14,7 +15,7 @@ use crate::{
     formats::{Format, Partition},
     keys::{Digest, KeySchemas},
     large::LargeColumns,
-    rows::{self, Content, Envelope, Need, Rows, Sealed, Unfit},
+    rows::{self, Content, Envelope, Memo, Need, Rows, Sealed, Unfit},
     store::MARK,
     table::{Table, random},
     tombstones::Tombstones,
@@ -101,6 +102,10 @@ impl Writer {
 
     pub async fn follow_keys(&mut self) -> Result<()> {
         if self.progress.upserts {
+            let memo = Memo::decode(self.table.state().memo.as_deref())?;
+            if self.table.keys.follow_renames(memo.former_names) {
+                self.last_form = None;
+            }
             self.table.keys.follow(&*self.table.format).await?;
         }
         Ok(())
@@ -176,6 +181,11 @@ impl Writer {
 
     /// After a failure the writer must be dropped.
     pub async fn commit(&mut self) -> Result<()> {
+        self.commit_without(&[]).await
+    }
+
+    /// The commit also deletes the stored rows of these keys.
+    pub async fn commit_without(&mut self, deleted: &[Digest]) -> Result<()> {
         let mut progress = self.progress.successor(random());
         progress.tombstones = self.tombstones.write(&self.table, progress.commit).await?;
         let rejected = std::mem::replace(&mut self.rejected, no_rejected(&*self.table.format)?);
@@ -199,6 +209,7 @@ impl Writer {
             sealed.batch =
                 arrow_select::filter::filter_record_batch(&sealed.batch, &BooleanArray::from(kept))?;
         }
+        replaced.extend_from_slice(deleted);
         let has_rejected = progress.rejected == progress.commit;
         self.count_lost_values();
         self.table.commit(sealed, &replaced, progress).await?;
@@ -208,6 +219,7 @@ impl Writer {
         }
         self.table.merge().await?;
         self.follow_keys().await?;
+        self.forget_recovered_values();
         self.progress = self.table.state().progress.clone();
         self.rows = self.table.rows()?;
         Ok(())

@@ -1,13 +1,13 @@
 //! Debezium's change events.
 
 use crate::{
-    rows::{Content, Typed},
+    rows::{Content, Envelope, Typed},
     values::parse_json,
 };
 use klamm_connect_columns::{Datum, Shape};
 use klamm_connect_core::{
     DataError,
-    evolution::{LogPosition, UNAVAILABLE_TEXTS},
+    evolution::{LogPosition, UNAVAILABLE_TEXTS, UNCHANGED_HEADER, unchanged_fields},
 };
 use std::borrow::Cow;
 
@@ -70,6 +70,18 @@ impl<'a> Change<'a> {
             _ => Event::Tombstone,
         };
         Ok(Self { key, event, typed_key, typed_source })
+    }
+
+    /// Types without a placeholder have null for an unchanged value, and the native source names them in a header.
+    pub fn with_headers(mut self, envelope: &Envelope<'_>) -> Self {
+        if let Event::Write { row, unchanged, .. } = &mut self.event {
+            for field in envelope.header(UNCHANGED_HEADER).into_iter().flat_map(unchanged_fields) {
+                if row.value.take(&field).is_some() && !unchanged.contains(&field) {
+                    unchanged.push(field);
+                }
+            }
+        }
+        self
     }
 
     pub fn position(&self) -> Position {

@@ -12,8 +12,8 @@ mod event;
 mod heirs;
 mod unchanged;
 
-pub use event::{Change, Position};
-pub use unchanged::{column_of, read_rest};
+pub use event::{Change, Event, Position};
+pub use unchanged::{UNAVAILABLE, column_of, read_rest, read_stored};
 
 use crate::{
     error::{Failure, Result},
@@ -23,7 +23,6 @@ use crate::{
     table::Table,
 };
 use arrow_array::BooleanArray;
-use event::Event;
 use heirs::Heirs;
 use klamm_connect_commits::Progress;
 use std::collections::{BTreeMap, HashMap};
@@ -185,7 +184,8 @@ impl Changes {
                 rows.push_change(&envelope, row, change)?;
 
                 let donor = if *is_new { Donor::OldKey(*position) } else { self.row_of(key, found) };
-                self.unchanged.add(at, unchanged, donor);
+                let unchanged: Vec<_> = unchanged.iter().map(|field| rows.destination(field)).collect();
+                self.unchanged.add(at, &unchanged, donor);
                 self.set_row(key, Some((at, *position)), found);
             }
         }

@@ -119,6 +119,8 @@ fn with_scale(digits: &str, scale: usize) -> Option<String> {
 pub struct Forms {
     pub all: Vec<Form>,
     pub renames: Renames,
+    /// Those that the source has stated. They follow the user's.
+    stated: Renames,
 }
 
 impl Forms {
@@ -187,7 +189,25 @@ impl Forms {
     }
 
     pub fn current_name<'a>(&'a self, name: &'a str) -> &'a str {
-        self.renames.get(name).map_or(name, String::as_str)
+        let name = self.renames.get(name).map_or(name, String::as_str);
+        self.stated.get(name).map_or(name, String::as_str)
+    }
+
+    /// Returns true if the rows must be indexed again, because the fields of a key have other names now.
+    pub fn follow_renames(&mut self, stated: Renames) -> bool {
+        if self.stated == stated {
+            return false;
+        }
+
+        self.stated = stated;
+        let before = std::mem::take(&mut self.all);
+        for form in &before {
+            self.add(form.clone());
+        }
+
+        klamm_types::invariant("forms keep their numbers", self.all.len() == before.len());
+        // The aliases between several forms come from columns, whose names have moved too.
+        self.all != before || before.len() > 1
     }
 
     /// Finds a field under any of its names. Beside the current name, a former one is another field.

@@ -8,21 +8,23 @@ mod aliases;
 mod disk;
 mod entry;
 mod form;
+mod keyless;
 mod schemas;
 mod spill;
 
 pub use entry::{Entry, Payload, Version};
-pub use form::{FieldSet, Form, Forms, alias};
+pub use form::{FieldSet, Form, Forms, Renames, alias};
+pub use keyless::identify_keyless;
 pub use schemas::KeySchemas;
 pub use spill::SpillMap;
 
 use crate::{
-    changes::{Position, Truncate},
+    changes::{Position, Truncate, UNAVAILABLE},
     error::Result,
     files::Input,
     formats::{File, Format, Positions, State},
     records::{KafkaColumns, is_of_identity},
-    rows::{SOURCE_LSN, SOURCE_TIME},
+    rows::{REST, SOURCE_LSN, SOURCE_TIME},
 };
 use arrow_array::{Array, cast::AsArray, types::Int64Type};
 use klamm_connect_api::MemoryBudget;
@@ -56,6 +58,8 @@ pub struct Keys {
     alias_sets: Vec<FieldSet>,
     /// The timestamp of the latest row, and the form of its key.
     newest: Option<(i64, usize)>,
+    /// Rows without a key get entries too, from the next [`Keys::follow`] on.
+    pub wants_keyless: bool,
 }
 
 struct IndexedFile {
@@ -64,6 +68,9 @@ struct IndexedFile {
     forms: BTreeMap<usize, RoaringBitmap>,
     /// For each of the alias sets, the rows that lack a value of it.
     unmatched: Vec<RoaringBitmap>,
+    /// The rows that lack a large value.
+    incomplete: RoaringBitmap,
+    keyless: keyless::Keyless,
 }
 
 impl IndexedFile {
@@ -90,7 +97,19 @@ impl Keys {
             next_file: 0,
             alias_sets: Vec::new(),
             newest: None,
+            wants_keyless: false,
         }
+    }
+
+    /// Returns true if that has emptied the index. [`Keys::follow`] must come next.
+    pub fn follow_renames(&mut self, stated: Renames) -> bool {
+        let is_stale = self.forms.follow_renames(stated);
+        if is_stale {
+            self.entries.clear();
+            self.files.clear();
+            self.alias_sets.clear();
+        }
+        is_stale
     }
 
     /// Reads the keys of new files, whoever has written them, and forgets the files that are gone.
@@ -110,6 +129,7 @@ impl Keys {
             new_rows += file.rows as usize;
         }
         self.read_aliases(format).await?;
+        self.read_keyless(format).await?;
 
         // A merge holds a 256th of the new entries, which is less than a byte for each.
         let _memory = self.memory.reserve(new_rows.min(disk::MERGE_BYTES)).await;
@@ -132,19 +152,36 @@ impl Keys {
         self.next_file += 1;
 
         let _memory = self.memory.reserve(reading_bytes(file)).await;
-        let wanted = |path: &[String]| is_of_identity(path) || path == [SOURCE_TIME] || path == [SOURCE_LSN];
+        let wanted = if has_changes { is_of_change } else { is_of_identity };
         let mut input = Input::open(format.store(), &file.key, file.bytes, wanted).await?;
-        let mut indexed = IndexedFile { file: file.clone(), forms: BTreeMap::new(), unmatched: Vec::new() };
+        let mut indexed = IndexedFile {
+            file: file.clone(),
+            forms: BTreeMap::new(),
+            unmatched: Vec::new(),
+            incomplete: RoaringBitmap::new(),
+            keyless: keyless::Keyless::Absent,
+        };
         let mut rows = 0..;
 
         while let Some(batch) = input.next().await? {
             let columns = KafkaColumns::of_file(&batch, file)?;
             let positions = [SOURCE_TIME, SOURCE_LSN]
                 .map(|name| batch.column_by_name(name)?.as_primitive_opt::<Int64Type>());
+            let rests = batch.column_by_name(REST).and_then(|rests| rests.as_string_opt::<i32>());
 
             let mut entries = Vec::with_capacity(batch.num_rows());
             for (at, row) in (0..batch.num_rows()).zip(&mut rows) {
-                let Some(key) = columns.key(at).filter(|_| indexed.is_live(row, state)) else { continue };
+                if !indexed.is_live(row, state) {
+                    continue;
+                }
+                let Some(key) = columns.key(at) else {
+                    indexed.keyless = keyless::Keyless::Unread;
+                    continue;
+                };
+                if rests.is_some_and(|rests| rests.value(at).contains(UNAVAILABLE)) {
+                    indexed.incomplete.insert(row);
+                }
+
                 let record = columns.identity(at);
                 let stamp = record.map_or(Stamp::new(0, None), |record| record.stamp);
                 let next = state.progress.offsets.get(&stamp.partition);
@@ -196,7 +233,9 @@ impl Keys {
     pub fn find(&self, keys: &[Digest], state: &State) -> Result<Positions> {
         let mut found = Positions::new();
         for key in keys {
-            for entry in self.look_up(*key, state)?.filter(|entry| entry.version().is_some()) {
+            for entry in
+                self.look_up(*key, state)?.filter(|entry| entry.alias().is_none_or(|own| own == *key))
+            {
                 self.add_position(&entry, &mut found);
             }
         }
@@ -225,6 +264,10 @@ impl Keys {
         positions.entry(self.files[&entry.file].file.name.clone()).or_default().insert(entry.row.into());
     }
 
+    pub fn has_incomplete_rows(&self, state: &State) -> bool {
+        self.files.values().any(|file| file.count_live(Some(&file.incomplete), state) > 0)
+    }
+
     /// Counts the rows whose keys have this form.
     pub fn count_rows(&self, form: usize, state: &State) -> u64 {
         self.files.values().map(|file| file.count_live(file.forms.get(&form), state)).sum()
@@ -236,7 +279,11 @@ impl Keys {
     }
 }
 
+fn is_of_change(path: &[String]) -> bool {
+    is_of_identity(path) || path == [SOURCE_TIME] || path == [SOURCE_LSN] || path == [REST]
+}
+
 /// A row group can be the whole file, and its pages are decompressed one by one.
-fn reading_bytes(file: &File) -> usize {
+pub fn reading_bytes(file: &File) -> usize {
     file.bytes as usize + (2 << 20)
 }

@@ -174,7 +174,7 @@ impl Growth {
     }
 
     /// The column takes the fields of both names, even if it must keep the old one.
-    fn rename(&mut self, parent: &mut Column, at: usize, name: &str, may_rewrite: bool) {
+    pub fn rename(&mut self, parent: &mut Column, at: usize, name: &str, may_rewrite: bool) {
         let column = &mut parent.children_mut()[at];
         let mut identity = column::identity(column);
         if self.may_rename(column, may_rewrite) {

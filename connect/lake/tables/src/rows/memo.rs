@@ -7,7 +7,10 @@ use super::{
     Dialect, OWN, REST,
     column::{self, Column},
 };
-use crate::error::{Failure, Result};
+use crate::{
+    error::{Failure, Result},
+    keys::Renames,
+};
 use klamm_connect_core::evolution::{History, Identity};
 use serde::{Deserialize, Serialize};
 
@@ -17,6 +20,9 @@ pub const MEMO_PROPERTY: &str = "klamm.columns";
 pub struct Memo {
     pub row: KnownColumn,
     pub history: Option<History>,
+    /// The renames that the source has stated. Stored keys keep the former names.
+    #[serde(default, skip_serializing_if = "Renames::is_empty")]
+    pub former_names: Renames,
 }
 
 #[derive(Clone, Default, Serialize, Deserialize)]

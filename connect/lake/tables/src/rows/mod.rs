@@ -4,6 +4,7 @@ mod alter;
 pub mod cells;
 mod column;
 mod dialect;
+mod expected;
 mod fill;
 mod growth;
 mod memo;
@@ -12,10 +13,12 @@ mod misfits;
 mod rules;
 mod schemas;
 mod sources;
+mod stated;
 
 use crate::{
     changes::Change,
     error::{Failure, Result},
+    keys::Renames,
     values::parse_json,
 };
 use arrow_array::{RecordBatch, cast::AsArray};
@@ -27,18 +30,20 @@ use klamm_connect_core::evolution::{History, Role};
 use std::{collections::HashSet, sync::Arc};
 
 pub use dialect::Dialect;
+pub use expected::Compared;
 pub use fill::{NAMES, escape};
 pub use memo::{MEMO_PROPERTY, Memo};
 pub use migration::{Conversion, Migration};
 pub use misfits::{MISFITS_OF_COLUMNS, Misfits, ROUNDED};
 pub use rules::{ColumnRules, FixedType, LOWERCASE, RENAMES, TYPES};
 pub use schemas::Background;
+pub use stated::is_whole_event;
 
 pub const PARTITION: &str = "_kafka_partition";
 pub const OFFSET: &str = "_kafka_offset";
 pub const TIMESTAMP: &str = "_kafka_timestamp";
 pub const KEY: &str = "_kafka_key";
-const HEADERS: &str = "_kafka_headers";
+pub const HEADERS: &str = "_kafka_headers";
 /// Has as JSON what the other columns do not hold.
 pub const REST: &str = "_kafka_rest";
 /// The position of a change in its database. Only a table of changes has these two.
@@ -57,6 +62,13 @@ pub struct Envelope<'a> {
     pub timestamp_ms: Option<i64>,
     pub key: Option<&'a [u8]>,
     pub headers: Vec<(&'a str, Option<&'a [u8]>)>,
+}
+
+impl<'a> Envelope<'a> {
+    /// Returns the text of the last header with this name.
+    pub fn header(&self, name: &str) -> Option<&'a str> {
+        str::from_utf8(self.headers.iter().rfind(|header| header.0 == name)?.1?).ok()
+    }
 }
 
 /// A value with the types of its schema.
@@ -108,8 +120,11 @@ pub struct Rows {
     /// Recent schemas, whose columns exist.
     declared: Vec<Arc<[Slot]>>,
     history: Option<History>,
-    /// Recent schemas that agree with the history.
-    settled: Vec<Arc<[Slot]>>,
+    /// See [`Memo::former_names`].
+    former_names: Renames,
+    settled: Vec<schemas::Settled>,
+    /// That of the last record, if its source has stated the columns.
+    placement: Option<Arc<stated::Placement>>,
     /// No row of the table is from a later record.
     pub newest_ms: i64,
     now_ms: i64,
@@ -168,7 +183,9 @@ impl Rows {
             sources: Vec::new(),
             declared: Vec::new(),
             history: None,
+            former_names: Renames::new(),
             settled: Vec::new(),
+            placement: None,
             newest_ms: i64::MAX,
             now_ms: crate::now_ms(),
             has_values: false,
@@ -259,9 +276,8 @@ impl Rows {
         change: Option<&Change<'_>>,
     ) -> Result<(), Need> {
         self.growth.has_memory()?;
-        let updated = self.follow_schema(envelope, row, change)?;
+        let updated = self.prepare_columns(envelope, row, change)?;
         let row = updated.as_ref().unwrap_or(row);
-        self.declare(&row.shape)?;
         let mut rest = self.growth.push_members(&mut self.root, row.value.members(), 0)?;
         self.fill_sources(&row.value)?;
 
@@ -321,8 +337,11 @@ impl Rows {
         }
 
         let fields = column::fields(&mut self.root, &mut self.last_id);
-        let memo =
-            Memo { row: memo::KnownColumn::of(&self.root, self.growth.dialect), history: self.history };
+        let memo = Memo {
+            row: memo::KnownColumn::of(&self.root, self.growth.dialect),
+            history: self.history,
+            former_names: self.former_names,
+        };
         let schema = Schema::builder().with_fields(fields).build()?;
         let arrow = Arc::new(iceberg::arrow::schema_to_arrow_schema(&schema)?);
         let array = self.root.into_array(&arrow_schema::DataType::Struct(arrow.fields().clone()))?;

@@ -4,13 +4,16 @@ use super::{
     ColumnRules, Envelope, Memo, Need, Rows, Typed,
     column::{self, Column},
     migration::revive,
+    stated::{Placement, is_whole_event},
 };
 use crate::{
     changes::Change,
     error::{Failure, Result},
 };
-use klamm_connect_columns::{Datum, Shape, Slot, json};
-use klamm_connect_core::evolution::{Alteration, Arrival, DeclaredField, Difference, History, Moment, Role};
+use klamm_connect_columns::{Datum, Member, Shape, Slot, json};
+use klamm_connect_core::evolution::{
+    Alteration, Arrival, COLUMNS_HEADER, DeclaredField, Difference, History, Moment, Role, Stamp,
+};
 use std::sync::Arc;
 
 const KEPT_SCHEMAS: usize = 32;
@@ -23,6 +26,13 @@ pub struct Background {
     pub has_keys: bool,
     /// No row is from a later record.
     pub newest_ms: i64,
+}
+
+/// A schema that agrees with the history.
+pub struct Settled {
+    slots: Arc<[Slot]>,
+    header: Option<String>,
+    placement: Option<Arc<Placement>>,
 }
 
 impl Rows {
@@ -38,6 +48,7 @@ impl Rows {
         memo.row.attach(&mut self.root);
         column::index(&mut self.root);
         self.history = memo.history;
+        self.former_names = memo.former_names;
         self.history.iter_mut().for_each(|history| history.dismiss_findings(rules.reviewed_ms));
         self.newest_ms = newest_ms;
         self.growth.rules = rules;
@@ -71,6 +82,15 @@ impl Rows {
         self.history.as_ref()
     }
 
+    /// Returns true if there were any.
+    pub fn dismiss_findings(&mut self) -> bool {
+        let Some(history) = &mut self.history else { return false };
+        let has_findings = !history.findings().is_empty();
+
+        history.dismiss_findings(i64::MAX);
+        has_findings
+    }
+
     pub fn has_column(&self, field: &str) -> bool {
         column::find(&self.root, &self.growth.dialect.column_name(field)).is_some()
     }
@@ -90,15 +110,45 @@ impl Rows {
     }
 
     /// Returns another row for a record of an outdated schema.
-    pub(super) fn follow_schema<'a>(
+    pub(super) fn prepare_columns<'a>(
+        &mut self,
+        envelope: &Envelope<'_>,
+        row: &Typed<'a>,
+        change: Option<&Change<'_>>,
+    ) -> Result<Option<Typed<'a>>, Need> {
+        self.placement = None;
+        let updated = self.follow_schema(envelope, row, change)?;
+
+        match self.placement.clone() {
+            Some(placement) => self.declare(&placement.shape)?,
+            None => self.declare(&updated.as_ref().unwrap_or(row).shape)?,
+        }
+        Ok(updated)
+    }
+
+    /// A change event without a schema still names all columns of its table.
+    fn untyped_slots(&self, members: &[Member<'_>]) -> Arc<[Slot]> {
+        let fits = |slots: &&Arc<[Slot]>| {
+            let fields = slots.iter().map(|slot| (slot.name.as_str(), slot.shape == Shape::Any));
+            fields.eq(members.iter().map(|(name, _)| (&**name, true)))
+        };
+
+        let known = self.settled.iter().map(|known| &known.slots).find(fits).cloned();
+        known.unwrap_or_else(|| members.iter().map(|(name, _)| Slot::new(&**name, Shape::Any)).collect())
+    }
+
+    fn follow_schema<'a>(
         &mut self,
         envelope: &Envelope<'_>,
         row: &Typed<'a>,
         change: Option<&Change<'_>>,
     ) -> Result<Option<Typed<'a>>, Need> {
         let role = self.growth.role;
-        let (Shape::Struct(slots), Role::Latest | Role::Replica) = (&row.shape, role) else {
-            return Ok(None);
+        let header = envelope.header(COLUMNS_HEADER);
+        let slots = &match (&row.shape, role, row.value.members()) {
+            (Shape::Struct(slots), Role::Latest | Role::Replica, _) => slots.clone(),
+            (_, Role::Replica, members @ [_, ..]) if header.is_some() => self.untyped_slots(members),
+            _ => return Ok(None),
         };
 
         // The table skips most events that PostgreSQL repeats, so the others must not count as new.
@@ -119,12 +169,23 @@ impl Rows {
             now_ms: self.now_ms,
         };
 
-        let is_known = self.settled.iter().any(|known| Arc::ptr_eq(known, slots))
-            && self.history.as_ref().is_some_and(|history| history.ignores(&arrival));
+        let known =
+            self.settled.iter().find(|one| Arc::ptr_eq(&one.slots, slots) && one.header.as_deref() == header);
+        self.placement = known.and_then(|known| known.placement.clone());
+
+        let is_known = self.placement.is_some()
+            || (known.is_some() && self.history.as_ref().is_some_and(|history| history.ignores(&arrival)));
         if !is_known {
-            self.follow_history(slots, &Arrival { logged: change.and_then(Change::logged), ..arrival })?;
+            self.follow_history(
+                slots,
+                header,
+                &Arrival { logged: change.and_then(Change::logged), ..arrival },
+            )?;
         }
         self.newest_ms = self.newest_ms.max(at.time_ms);
+        if let Some(placement) = &self.placement {
+            return Ok(placement.apply(row));
+        }
 
         // A record without a field may be older than the column, and then its row has the default.
         let lacks_default = |column: &Column| {
@@ -136,15 +197,32 @@ impl Rows {
         Ok(may_be_old.then(|| self.update_row(row, slots, at)).flatten())
     }
 
-    fn follow_history(&mut self, slots: &Arc<[Slot]>, arrival: &Arrival<'_>) -> Result<(), Need> {
+    fn follow_history(
+        &mut self,
+        slots: &Arc<[Slot]>,
+        header: Option<&str>,
+        arrival: &Arrival<'_>,
+    ) -> Result<(), Need> {
         let is_field = |column: &&Column| !column.notes.is_reserved && column.notes.id.is_some();
         let columns = self.root.children().iter().filter(is_field).map(column::identity);
         let is_empty = self.newest_ms == i64::MIN;
         let before = self.history.clone().unwrap_or_else(|| History::of_identities(columns, is_empty));
 
         let fields: Vec<_> = slots.iter().map(|slot| self.declared_field(slot)).collect();
-        let mut transition = before.follow(&fields, arrival);
-        if transition.history != before {
+        let is_row =
+            arrival.role == Role::Replica || !is_whole_event(|name| slots.iter().any(|one| one.name == name));
+        let stamp = header.filter(|_| is_row).and_then(Stamp::parse);
+        let stamp = stamp.map(|stamp| stamp.with_names(|name| self.growth.dialect.column_name(name)));
+
+        let mut transition = before.follow_stamp(&fields, arrival, stamp.as_ref());
+        if let Some(targets) = transition.targets.take() {
+            if transition.history != before {
+                self.follow_ids(&before, transition.history.clone(), &transition.alterations)?;
+            }
+
+            let is_old = !transition.is_settled || stamp.is_none_or(|stamp| before.is_ahead_of(&stamp));
+            self.placement = Some(self.place(slots, targets, is_old)?);
+        } else if transition.history != before {
             if !transition.alterations.is_empty() {
                 self.growth.commit_first()?;
             }
@@ -185,7 +263,11 @@ impl Rows {
             return Err(Need::Commit);
         }
         if transition.is_settled {
-            remember(&mut self.settled, slots);
+            let header = header.map(str::to_owned);
+            remember(
+                &mut self.settled,
+                Settled { slots: slots.clone(), header, placement: self.placement.clone() },
+            );
         }
         Ok(())
     }
@@ -201,7 +283,7 @@ impl Rows {
     }
 
     /// Frees a name for a new column. Returns false if that is not possible.
-    fn set_aside(&mut self, from: &str, to: &str) -> bool {
+    pub(super) fn set_aside(&mut self, from: &str, to: &str) -> bool {
         self.root.notes.dropped.retain(|gone| !gone.has_name(from));
         let Some(at) = column::find(&self.root, from) else { return true };
         if column::find(&self.root, to).is_some()
@@ -245,14 +327,13 @@ impl Rows {
         let filled: Vec<_> =
             live.iter().filter_map(|slot| column::find(&self.root, &column_name(&slot.name))).collect();
         for (at, column) in self.root.children().iter().enumerate() {
-            if let Some(initial) = &column.notes.initial
+            if let Some(member) = initial_member(column)
                 && !filled.contains(&at)
                 && column::identity(column)
                     .names()
                     .any(|name| history.is_present(name) || history.is_dropped(name))
             {
-                let value = json::parse(initial.as_bytes()).unwrap_or_default();
-                members.push((column.name.clone().into(), own_scalar(revive(column, value))));
+                members.push(member);
             }
         }
 
@@ -261,12 +342,12 @@ impl Rows {
         Some(Typed { shape, value: Datum::Object(members) })
     }
 
-    pub(super) fn declare(&mut self, shape: &Shape) -> Result<(), Need> {
+    fn declare(&mut self, shape: &Shape) -> Result<(), Need> {
         let Shape::Struct(slots) = shape else { return Ok(()) };
         if !self.declared.iter().any(|known| Arc::ptr_eq(known, slots)) {
             self.growth.declare(&mut self.root, shape, 0)?;
             self.declare_sources(shape)?;
-            remember(&mut self.declared, slots);
+            remember(&mut self.declared, slots.clone());
         }
         Ok(())
     }
@@ -283,8 +364,14 @@ impl Rows {
     }
 }
 
-fn remember(recent: &mut Vec<Arc<[Slot]>>, slots: &Arc<[Slot]>) {
-    recent.insert(0, slots.clone());
+/// Returns the value of a column in the rows that are older than it.
+pub(super) fn initial_member(column: &Column) -> Option<Member<'static>> {
+    let value = json::parse(column.notes.initial.as_ref()?.as_bytes()).unwrap_or_default();
+    Some((column.name.clone().into(), own_scalar(revive(column, value))))
+}
+
+fn remember<T>(recent: &mut Vec<T>, schema: T) {
+    recent.insert(0, schema);
     recent.truncate(KEPT_SCHEMAS);
 }
 

@@ -45,11 +45,18 @@ impl KeyReader {
         Some(Self { schema, fields, joined: Vec::new() })
     }
 
+    pub fn read(&self, key: &[u8]) -> Option<Datum<'static>> {
+        let [_, _, _, _, _, payload @ ..] = key else { return None };
+        let Reader::Avro(model) = self.schema.reader() else { return None };
+
+        let mut key = avro::read(model, payload).ok()?;
+        Shape::Struct(self.fields.clone()).apply(&mut key);
+        Some(key)
+    }
+
     /// Adds the fields that the value lacks, if the table `takes` one of them.
     pub fn join(&mut self, key: &[u8], row: &mut Typed<'_>, takes: impl Fn(&str) -> bool) {
-        let [_, _, _, _, _, payload @ ..] = key else { return };
         let (Shape::Struct(slots), Datum::Object(members)) = (&mut row.shape, &mut row.value) else { return };
-        let Reader::Avro(model) = self.schema.reader() else { return };
         let is_new = |field: &&Slot| slots.iter().all(|slot| !slot.name.eq_ignore_ascii_case(&field.name));
 
         let at = self.joined.iter().position(|[own, _]| Arc::ptr_eq(own, slots)).unwrap_or_else(|| {
@@ -62,9 +69,8 @@ impl KeyReader {
         let added = &all[slots.len()..];
 
         if added.iter().flat_map(|slot| slot.aliases.iter().chain([&slot.name])).any(|name| takes(name))
-            && let Ok(mut key) = avro::read(model, payload)
+            && let Some(mut key) = self.read(key)
         {
-            Shape::Struct(self.fields.clone()).apply(&mut key);
             members.extend(
                 added.iter().filter_map(|slot| Some((slot.name.clone().into(), key.take(&slot.name)?))),
             );

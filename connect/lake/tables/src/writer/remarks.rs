@@ -1,7 +1,9 @@
 //! Tells the user about rows that their keys no longer find, and about values that no event has.
 
 use super::Writer;
+use crate::rows::Envelope;
 use klamm_connect_api::{Misfit, Remarks};
+use klamm_connect_core::evolution::{UNCHANGED_HEADER, unchanged_fields};
 
 const UNMATCHED: &str = "rows without the current key";
 const UNAVAILABLE: Misfit = Misfit {
@@ -14,6 +16,23 @@ impl Writer {
     pub(super) fn count_lost_values(&mut self) {
         let lost = self.changes.iter_mut().flat_map(|changes| changes.take_lost_values());
         self.table.evolution.count(&lost.map(|(field, values)| ((UNAVAILABLE, field), values)).collect());
+    }
+
+    /// Only a table of changes takes unchanged values from the earlier row.
+    pub(super) fn count_unchanged_values(&self, envelope: &Envelope<'_>) {
+        let fields = envelope.header(UNCHANGED_HEADER).into_iter().flat_map(unchanged_fields);
+        self.table.evolution.count(&fields.map(|field| ((UNAVAILABLE, field), 1)).collect());
+    }
+
+    /// An update can overtake the snapshot that has its large values.
+    pub(super) fn forget_recovered_values(&self) {
+        if self.changes.is_some() && !self.table.keys.has_incomplete_rows(self.table.state()) {
+            self.forget_lost_values();
+        }
+    }
+
+    pub(super) fn forget_lost_values(&self) {
+        self.table.evolution.remarks.forget_misfits(UNAVAILABLE, &self.table.evolution.table);
     }
 
     pub fn remark_on_keys(&self, table: &str, remarks: &Remarks) {
@@ -39,8 +58,8 @@ impl Writer {
             let (rows, form) = forms.map(|form| (keys.count_unmatched(form, state), form)).max()?;
             let cause =
                 format!("have no value for the primary key ({})", keys.forms.all[form].set().join(", "));
-            let remedy = "Take a new snapshot of the source table. Then delete the rows whose `_kafka_key` has the \
-                          former columns, or send the snapshot to a new topic and table.";
+            let remedy = "Run `klamm connect resync SOURCE TABLE`, unless a resync is under way. With a source on \
+                          Java, take a new snapshot, and delete the rows whose `_kafka_key` has the former columns.";
             (rows, cause, remedy)
         } else {
             let rows = self.key_schemas.unmatched.iter().map(|form| keys.count_rows(*form, state)).sum();

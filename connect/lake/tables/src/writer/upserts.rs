@@ -19,7 +19,7 @@ use crate::{
 };
 use klamm_connect_columns::Datum;
 use klamm_connect_commits::Stamp;
-use klamm_connect_core::evolution::{Difference, History, REVIEWED, Role};
+use klamm_connect_core::evolution::{COLUMNS_HEADER, Difference, History, REVIEWED, Role};
 
 /// The reason why a record has no row yet.
 pub enum Refusal {
@@ -66,6 +66,7 @@ impl Writer {
 
         self.latest.extend(others.into_iter().map(|other| (other, (None, stamp))));
         self.replace(key, row, stamp);
+        self.count_unchanged_values(envelope);
         Ok(())
     }
 
@@ -80,7 +81,11 @@ impl Writer {
 
         let mut found = Found::default();
         if let Some(key) = key {
-            self.refuse_swapped_key(change)?;
+            match envelope.header(COLUMNS_HEADER) {
+                Some(_) => self.rows.follow_columns(envelope, change).map_err(Unfit::Needs)?,
+                None => self.refuse_swapped_key(change)?,
+            }
+
             found.stored = self.stored(key)?;
             if self.last_stamp(key, || Ok(found.stored))?.is_some_and(|last| !stamp.replaces(last)) {
                 return Ok(());
@@ -108,7 +113,7 @@ impl Writer {
         Ok(())
     }
 
-    fn stored(&self, key: Digest) -> Result<Option<Version>> {
+    pub(super) fn stored(&self, key: Digest) -> Result<Option<Version>> {
         self.table.keys.get(key, self.table.state())
     }
 
@@ -148,7 +153,9 @@ impl Writer {
             if keys.want_aliases(form) {
                 return Err(Unfit::Needs(Need::Aliases).into());
             }
-            self.refuse_unknown_rename(change, form, stamp)?;
+            if envelope.header(COLUMNS_HEADER).is_none() {
+                self.refuse_unknown_rename(change, form, stamp)?;
+            }
 
             // A key column that was added with a default must be filled in the stored rows before it can find them.
             // No key has this empty row, so the commit keeps only its columns.
@@ -221,7 +228,6 @@ impl Writer {
         found: &mut Found,
     ) -> Result<()> {
         let forms = &self.table.keys.forms;
-        let fields = forms.all[form].set();
         let event = Version { position: change.position(), ..stamp.into() };
         let key = change.key_fields();
         let initial = self.rows.initial_values();
@@ -230,24 +236,34 @@ impl Writer {
             None => vec![&*key],
         };
 
-        let mut same_rows = Vec::new();
         for (_, other) in forms.others(form) {
             let Some(spelled) = forms.spell(other, &sources) else { continue };
             let spelled = digest(&[spelled.as_bytes()]);
 
             found.is_outdated |= self.last_version(spelled)?.is_some_and(|last| !is_later(event, last));
-            same_rows.extend((other.set() == fields).then_some(spelled));
-        }
-        if let Some(alias) = alias(fields, |field| forms.value(&key, field).map(Datum::to_string)) {
-            same_rows.extend(self.table.keys.aliased(alias, self.table.state())?);
         }
 
-        for key in same_rows {
+        for key in self.other_keys(&key, form)? {
             if self.last_version(key)?.is_some_and(|last| is_later(event, last)) {
                 found.former.push((key, self.stored(key)?));
             }
         }
         Ok(())
+    }
+
+    /// Returns the keys of other forms under which the table may have the same row.
+    pub(super) fn other_keys(&self, key: &Datum<'_>, form: usize) -> Result<Vec<Digest>> {
+        let forms = &self.table.keys.forms;
+        let fields = forms.all[form].set();
+
+        let similar = forms.others(form).filter(|(_, other)| other.set() == fields);
+        let spelled = similar.filter_map(|(_, other)| forms.spell(other, &[key]));
+        let mut keys: Vec<_> = spelled.map(|text| digest(&[text.as_bytes()])).collect();
+
+        if let Some(alias) = alias(fields, |field| forms.value(key, field).map(Datum::to_string)) {
+            keys.extend(self.table.keys.aliased(alias, self.table.state())?);
+        }
+        Ok(keys)
     }
 
     fn last_version(&self, key: Digest) -> Result<Option<Version>> {

@@ -1,0 +1,166 @@
+//! Compares stored rows with those that their records would write.
+//!
+//! The rows of a key range can be in all files, so reading them for each range would take quadratic time. Instead:
+//!
+//! 1. A file is read once, when a key first leads to it. Each of its rows leaves a hash of its place and its values.
+//! 2. A row whose expected values give such a hash is equal.
+//! 3. Only the others are read again, to name the columns that differ.
+
+use crate::{
+    changes::{read_rest, read_stored},
+    error::Result,
+    files::Input,
+    formats::Positions,
+    keys::{Digest, Entry, Payload, SpillMap, digest, reading_bytes},
+    records::KafkaColumns,
+    rows::{Compared, KEY, REST, Sealed, Typed, cells, escape},
+    table::Table,
+};
+use arrow_array::RecordBatch;
+use klamm_connect_api::MemoryBudget;
+use klamm_connect_columns::{Datum, Shape};
+use std::collections::{BTreeSet, HashMap, HashSet};
+
+pub struct Expected<'a> {
+    /// The key of the stored row.
+    pub id: Digest,
+    pub row: Typed<'a>,
+    /// The fields whose values the record lacks.
+    pub unchanged: Vec<String>,
+}
+
+impl Expected<'_> {
+    /// Some formats leave out the members that are null.
+    fn fields(&self) -> impl Iterator<Item = &str> {
+        let slots = if let Shape::Struct(slots) = &self.row.shape { &slots[..] } else { &[] };
+        let members = self.row.value.members().iter().map(|(name, _)| &**name);
+
+        let names = slots.iter().map(|slot| slot.name.as_str()).chain(members);
+        names.filter(|name| self.unchanged.iter().all(|unchanged| unchanged != name))
+    }
+}
+
+pub struct Comparison {
+    /// The hashes hold for these columns.
+    columns: Option<(arrow_schema::SchemaRef, Vec<Compared>)>,
+    hashes: SpillMap,
+    /// The numbers of the files that were read, by name.
+    files: HashMap<String, u32>,
+}
+
+impl Comparison {
+    pub fn new(memory: &MemoryBudget) -> Self {
+        Self { columns: None, hashes: SpillMap::new(memory.indexes.clone()), files: HashMap::new() }
+    }
+
+    /// Returns the differing fields of each row. A key with several rows differs in `_kafka_key`.
+    pub async fn compare(
+        &mut self,
+        table: &mut Table,
+        expected: &[Expected<'_>],
+    ) -> Result<Vec<Vec<String>>> {
+        let values: Vec<_> = expected.iter().map(|one| &one.row.value).collect();
+        let fields: BTreeSet<_> = expected.iter().flat_map(Expected::fields).collect();
+        let (sealed, compared) = table.rows()?.preview(&values, &fields)?;
+
+        let places = expected.iter().map(|one| table.keys.find(&[one.id], table.state()));
+        let places = places.collect::<Result<Vec<_>>>()?;
+        self.hash_files(table, &places, &sealed, &compared).await?;
+
+        let mut differing = vec![Vec::new(); expected.len()];
+        let mut suspects: HashMap<Digest, Vec<usize>> = HashMap::new();
+        for (row, places) in places.iter().enumerate() {
+            let places: Vec<_> =
+                places.iter().flat_map(|(file, rows)| rows.iter().map(move |at| (file, at))).collect();
+            let [(file, at)] = places[..] else {
+                differing[row].push(KEY.to_owned());
+                continue;
+            };
+
+            let values = read_values(&sealed.batch, row, &compared)?;
+            if self.hashes.get(hash(self.files[file], at, &values))?.is_empty() {
+                suspects.entry(expected[row].id).or_default().push(row);
+            }
+        }
+
+        let keys: Vec<_> = suspects.keys().copied().collect();
+        for batch in read_stored(table, &sealed, &keys).await? {
+            let columns = KafkaColumns::new(&batch)?;
+
+            for at in 0..batch.num_rows() {
+                let stored = read_values(&batch, at, &compared)?;
+                for &row in
+                    columns.key(at).and_then(|key| suspects.get(&digest(&[key]))).into_iter().flatten()
+                {
+                    let wanted = read_values(&sealed.batch, row, &compared)?;
+                    let changed = (0..compared.len()).filter(|field| stored[*field] != wanted[*field]);
+
+                    differing[row] = changed.map(|field| compared[field].field.clone()).collect();
+                    differing[row].retain(|field| expected[row].fields().any(|own| own == field));
+                }
+            }
+        }
+        Ok(differing)
+    }
+
+    async fn hash_files(
+        &mut self,
+        table: &Table,
+        places: &[Positions],
+        sealed: &Sealed,
+        compared: &[Compared],
+    ) -> Result<()> {
+        let schema = sealed.batch.schema();
+        let columns = Some((schema.clone(), compared.to_vec()));
+        if self.columns != columns {
+            *self = Self { columns, ..Self::new(&table.memory) };
+        }
+
+        let wanted: HashSet<_> = places.iter().flat_map(Positions::keys).collect();
+        for file in &table.state().files {
+            if !wanted.contains(&file.name) || self.files.contains_key(&file.name) {
+                continue;
+            }
+
+            let number = self.files.len() as u32;
+            self.files.insert(file.name.clone(), number);
+            let _memory = table.memory.reserve(reading_bytes(file)).await;
+            let mut input = Input::for_rewrite(&*table.format, file).await?;
+            let mut rows = 0_u32..;
+
+            while let Some(batch) = input.next().await? {
+                let batch = table.conform(batch, &file.partition, &schema, None)?;
+
+                let mut entries = Vec::new();
+                for (at, row) in (0..batch.num_rows()).zip(&mut rows) {
+                    let hash = hash(number, row.into(), &read_values(&batch, at, compared)?);
+                    entries.push((hash, Entry { file: number, row, payload: Payload::Alias(hash) }));
+                }
+                self.hashes.extend(entries)?;
+                tokio::task::yield_now().await;
+            }
+        }
+
+        let live: HashSet<_> =
+            table.state().files.iter().filter_map(|file| self.files.get(&file.name)).collect();
+        self.hashes.settle(&|file| live.contains(&file))
+    }
+}
+
+fn hash(file: u32, position: u64, values: &[String]) -> Digest {
+    digest(&[&file.to_be_bytes(), &position.to_be_bytes(), values.join(",").as_bytes()])
+}
+
+/// Returns each value as JSON. The rest counts only where there is no cell, because a wider type leaves none.
+fn read_values(batch: &RecordBatch, row: usize, compared: &[Compared]) -> Result<Vec<String>> {
+    let rest = read_rest(batch, batch.schema_ref().index_of(REST)?, row)?;
+
+    let read = |Compared { field, column }: &Compared| {
+        let column = column.as_ref().and_then(|name| batch.column_by_name(name));
+        Ok(match column.map(|column| cells::read(column, row)).transpose()? {
+            None | Some(Datum::Null) => rest.get(&escape(field)).unwrap_or(&Datum::Null).to_string(),
+            Some(cell) => cell.to_string(),
+        })
+    };
+    compared.iter().map(read).collect()
+}
