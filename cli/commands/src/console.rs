@@ -96,6 +96,9 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<()> {
         is_read_only: read_only,
     };
     let settings = Settings::new(klamm_world::real::world(), options).map_err(|reason| anyhow!(reason))?;
+    let log = tracing_subscriber::fmt().with_writer(std::io::stderr).with_ansi(false);
+    log.with_env_filter(klamm_audit::keep_in_filter("off")).init();
+
     let mut shutdown = Shutdown::listen()?;
     let network = klamm_world::real::world().network;
     let listener = probe(listen.ip(), listen.port())

@@ -1,6 +1,7 @@
 //! The log on the standard error, and the levels that `/admin/loggers` sets.
 
 use crate::worker::{Worker, now_ms};
+use klamm_audit::keep_in_filter;
 use parking_lot::Mutex;
 use serde::Serialize;
 use std::{collections::BTreeMap, io::IsTerminal, sync::Arc};
@@ -39,7 +40,7 @@ impl Loggers {
     pub fn install(as_json: bool) -> Self {
         let environment = std::env::var("KLAMM_LOG").ok().filter(|text| EnvFilter::try_new(text).is_ok());
         let environment = environment.unwrap_or_else(|| "info".to_owned());
-        let (layer, filter) = reload::Layer::new(EnvFilter::new(&environment));
+        let (layer, filter) = reload::Layer::new(EnvFilter::new(keep_in_filter(&environment)));
         let log = tracing_subscriber::fmt::layer()
             .with_writer(std::io::stderr)
             .with_ansi(std::io::stderr().is_terminal());
@@ -83,7 +84,7 @@ impl Loggers {
         let directives = changed.filter_map(|(name, level)| directive(name, &level.level));
         let filter =
             directives.fold(self.environment.clone(), |filter, directive| format!("{filter},{directive}"));
-        if let Err(error) = self.filter.reload(EnvFilter::new(filter)) {
+        if let Err(error) = self.filter.reload(EnvFilter::new(keep_in_filter(&filter))) {
             tracing::error!(%error, "the filter of the log cannot be replaced");
         }
         affected
@@ -93,7 +94,10 @@ impl Loggers {
 fn directive(logger: &str, level: &str) -> Option<String> {
     let (_, level) = LEVELS.iter().find(|(name, _)| *name == level)?;
     let is_path = logger.chars().all(|letter| letter.is_ascii_alphanumeric() || "_:.".contains(letter));
-    is_path.then(|| if logger == ROOT { (*level).to_owned() } else { format!("{logger}={level}") })
+
+    // No request switches the audit log off.
+    (is_path && logger != klamm_audit::TARGET)
+        .then(|| if logger == ROOT { (*level).to_owned() } else { format!("{logger}={level}") })
 }
 
 /// Applies the levels that requests set for all workers. As in Kafka, those from before the start do not count.

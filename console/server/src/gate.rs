@@ -2,6 +2,7 @@
 
 use crate::{
     Console,
+    audit::Trail,
     layout::{self, Page},
     problem::Problem,
     visit::Visit,
@@ -49,16 +50,19 @@ pub async fn answer(console: Arc<Console>, request: Request<Incoming>) -> Respon
         parts.uri = own;
     }
 
+    let mut trail = Trail::begin(&console, &parts);
     let mut response =
         match guard::check(Sender::of(&parts.headers), purpose(&parts), &console.settings.allowed_hosts) {
             _ if parts.uri.path() == "/healthz" => "ok".into_response(),
             Err(refusal) => (StatusCode::FORBIDDEN, refusal.to_string()).into_response(),
-            Ok(()) => below(&base, visit(console, parts, Body::new(body)).await).await,
+            Ok(()) => {
+                below(&base, visit(Arc::clone(&console), parts, Body::new(body), &mut trail).await).await
+            }
         };
     for (name, value) in HEADERS {
         response.headers_mut().entry(name).or_insert(HeaderValue::from_static(value));
     }
-    response
+    trail.finish(&console, response).await
 }
 
 /// Moves the addresses in a redirection and in a page below the path of the proxy. `events` does it for streams.
@@ -107,7 +111,7 @@ pub fn token(headers: &HeaderMap) -> Option<&str> {
     cookies.filter(|(key, _)| *key == name).map(|(_, token)| token).next()
 }
 
-async fn visit(console: Arc<Console>, parts: Parts, body: Body) -> Response {
+async fn visit(console: Arc<Console>, parts: Parts, body: Body, trail: &mut Trail) -> Response {
     let known = match token(&parts.headers) {
         Some(token) => console.users.find(&console.settings, token).await,
         None => None,
@@ -119,8 +123,10 @@ async fn visit(console: Arc<Console>, parts: Parts, body: Body) -> Response {
         form: Arc::new(Form::parse(parts.uri.query().unwrap_or_default().as_bytes())),
         name: Default::default(),
     };
+    trail.set_user(&visit.console, &visit.user);
+
     let is_from_script = header(&parts.headers, "accept") == Some("text/plain");
-    let mut response = route(visit.clone(), parts, body).await.into_response();
+    let mut response = route(visit.clone(), parts, body, trail).await.into_response();
     if let Some(problem) = response.extensions_mut().remove::<Problem>() {
         return match is_from_script {
             true => (problem.status, text::line(&problem.message).into_owned()).into_response(),
@@ -137,7 +143,12 @@ async fn visit(console: Arc<Console>, parts: Parts, body: Body) -> Response {
     response
 }
 
-async fn route(mut visit: Visit, mut parts: Parts, body: Body) -> Result<Response, Problem> {
+async fn route(
+    mut visit: Visit,
+    mut parts: Parts,
+    body: Body,
+    trail: &mut Trail,
+) -> Result<Response, Problem> {
     let is_public = matches!(visit.path.as_str(), "/login" | "/logout") || visit.path.starts_with("/assets/");
     if !is_public && visit.settings().has_logins() && visit.user.name().is_none() {
         if purpose(&parts) == Purpose::Act {
@@ -152,6 +163,7 @@ async fn route(mut visit: Visit, mut parts: Parts, body: Body) -> Result<Respons
         let too_large = |_| Problem::new(StatusCode::PAYLOAD_TOO_LARGE, "The form is too large.");
         let body = axum::body::to_bytes(body, if is_public { LOGIN_BYTES_MAX } else { FORM_BYTES_MAX }).await;
         visit.form = Arc::new(Form::parse(&body.map_err(too_large)?));
+        trail.set_form(&visit.path, &visit.form);
     }
     let mut routes = visit.console.routes.clone();
     parts.extensions.insert(visit);

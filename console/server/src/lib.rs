@@ -3,6 +3,7 @@
 //! Each request passes the gate, which checks its sender, its login and the read-only mode, and then reaches a route.
 //! A page asks the cluster as the person who has logged in, and keeps nothing that another person could see.
 
+mod audit;
 mod connect;
 mod connectors;
 mod drafts;
@@ -26,6 +27,7 @@ pub use managed::{Applied, Manager};
 pub use settings::{Options, Settings};
 pub use workers::{OPTIONAL_CONNECT_MAX, Worker};
 
+use klamm_audit::AuditLog;
 use klamm_http::server::{Handler, Mode, Server};
 use klamm_world::{BoxFuture, Listener};
 use std::sync::Arc;
@@ -33,13 +35,16 @@ use std::sync::Arc;
 struct Console {
     settings: Settings,
     users: users::Users,
+    audit: AuditLog,
     routes: axum::Router,
 }
 
 /// Answers requests until the future is dropped.
 pub fn serve(mut listener: Box<dyn Listener>, settings: Settings) -> BoxFuture<'static, ()> {
     let server = Server::new(settings.world.clone(), "console");
-    let console = Arc::new(Console { users: users::Users::new(&settings), settings, routes: routes::all() });
+    let audit = AuditLog::new(settings.world.clone());
+    let console =
+        Arc::new(Console { users: users::Users::new(&settings), settings, audit, routes: routes::all() });
     let handler: Handler = Arc::new(move |request| Box::pin(gate::answer(Arc::clone(&console), request)));
     Box::pin(async move { server.serve(listener.as_mut(), Mode::KeepAlive, handler).await })
 }

@@ -1,5 +1,6 @@
 //! What a registry needs of its broker.
 
+use klamm_audit::AuditLog;
 use klamm_auth::session::{Accounts, Client};
 use klamm_client::{ClientError, Connection};
 use klamm_protocol::ErrorCode;
@@ -64,6 +65,8 @@ pub trait Host: Accounts + Send + 'static {
     fn append(&self, leader: Leader, batch: Batch) -> BoxFuture<'_, Result<(), ErrorCode>>;
 
     fn connect(&self, broker: BrokerId) -> BoxFuture<'_, Result<Connection, ClientError>>;
+
+    fn audit(&self) -> &AuditLog;
 
     fn permits(&self, client: &Client, operation: Operation, resource: Resource<'_>) -> bool;
 }

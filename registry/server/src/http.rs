@@ -152,15 +152,17 @@ impl HttpConnection {
             return refuse(Code::Unauthenticated, text);
         };
         *self.lease.lock() = (registry.now().plus(limits.idle_max.max(ANSWER_MAX)), None);
+        let target = head.uri.path_and_query().map_or("/", |target| target.as_str());
+        let attempt = registry.attempt(&client, head.method.as_str(), target);
         let allowed = self.frontend.allowed_hosts.as_deref();
         if let Err(refusal) =
             check_api(&head.method, &head.headers, keys::KLAMM_REGISTRY_ALLOWED_HOSTS.name, allowed)
         {
+            attempt.finish_with_status(Code::Forbidden.status());
             return refuse(Code::Forbidden, refusal.to_string());
         }
-        let target = head.uri.path_and_query().map_or("/", |target| target.as_str());
         if body.is_end_stream() {
-            return registry.serve(Some(client), head.method.as_str(), target, &[]).await;
+            return registry.serve(Some(client), attempt, head.method.as_str(), target, &[]).await;
         }
         let too_large =
             || refuse(Code::RequestTooLarge, format!("A request may have at most {BODY_BYTES_MAX} bytes."));
@@ -177,7 +179,7 @@ impl HttpConnection {
                 return refuse(Code::RequestTimeout, "The body of the request is incomplete.");
             }
         };
-        registry.serve(Some(client), head.method.as_str(), target, &body).await
+        registry.serve(Some(client), attempt, head.method.as_str(), target, &body).await
     }
 }
 

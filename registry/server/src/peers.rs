@@ -7,6 +7,7 @@
 //! | `WRITE` | the topic's id | a command in JSON | the response for the client |
 
 use crate::{Leader, LogChunk, Position, Registry};
+use klamm_auth::session::Client;
 use klamm_client::{Connection, RegistryCall, RegistryReply, required};
 use klamm_protocol::ErrorCode;
 use klamm_registry_core::{Code, Command};
@@ -138,9 +139,10 @@ impl Registry {
     }
 
     /// Answers a call that has come over a Kafka connection. The client must have the permission `ClusterAction`.
-    pub async fn serve_member(&self, call: RegistryCall) -> RegistryReply {
+    pub async fn serve_member(&self, client: &Client, call: RegistryCall) -> RegistryReply {
         if !matches!(call.method.as_str(), "END" | "READ" | "WRITE") {
-            return self.serve(None, &call.method, &call.target, &call.body).await;
+            let attempt = self.attempt(client, &call.method, &call.target);
+            return self.serve(None, attempt, &call.method, &call.target, &call.body).await;
         }
         self.serve_as_leader(call).await.unwrap_or_else(|Failure { reason, may_be_done }| RegistryReply {
             status: if may_be_done { MAYBE_DONE } else { NOT_DONE },

@@ -8,6 +8,7 @@
 //! While the leader is away, a serializer still gets what the copy has. It never gets "not found" from such a copy.
 
 use crate::{Host, Registry};
+use klamm_audit::Attempt;
 use klamm_auth::session::Client;
 use klamm_client::RegistryReply;
 use klamm_registry_core::{Code, Command, Error, Request, Right, Rights, Store};
@@ -75,21 +76,30 @@ pub fn refuse(code: Code, message: impl Into<String>) -> RegistryReply {
 }
 
 impl Registry {
+    pub(crate) fn attempt(&self, client: &Client, method: &str, target: &str) -> Attempt {
+        let path = target.split('?').next().unwrap_or_default();
+        let mut attempt = self.host.audit().http_attempt("registry", client.host.to_string(), method, path);
+        attempt.event.principal = client.principal.to_string();
+        attempt
+    }
+
     /// Without a client, the request has all rights.
     pub(crate) async fn serve(
         &self,
         client: Option<Client>,
+        mut attempt: Attempt,
         method: &str,
         target: &str,
         body: &[u8],
     ) -> RegistryReply {
         let rights = ClientRights { host: Arc::clone(&self.host), client };
         let served = match Request::parse(method, target, body) {
-            Ok(request) => self.serve_parsed(request, rights).await,
+            Ok(request) => self.serve_parsed(request, rights, &mut attempt).await,
             Err(_) if method == "GET" && target == "/v1/metadata/id" => Ok(self.cluster_ids()),
             Err(error) => Err(error),
         };
         let reply = served.unwrap_or_else(|error| refuse(error.code, error.message));
+        attempt.finish_with_status(reply.status);
         self.state.metrics.requests.inc();
         if reply.status >= 500 {
             self.state.metrics.failed_requests.inc();
@@ -106,20 +116,26 @@ impl Registry {
         succeed(json!({"id": "", "scope": {"path": [], "clusters": clusters}}).to_string())
     }
 
-    async fn serve_parsed(&self, request: Request, rights: ClientRights) -> Result<RegistryReply, Error> {
+    async fn serve_parsed(
+        &self,
+        request: Request,
+        rights: ClientRights,
+        attempt: &mut Attempt,
+    ) -> Result<RegistryReply, Error> {
         if let Request::Read(query) = &request
             && let Some(answer) = query.settled_answer(&self.snapshot().store, &rights)
         {
             return Ok(succeed(answer));
         }
         // boxed, so that the future of a look-up by id stays small
-        Box::pin(self.serve_when_current(Arc::new(request), rights)).await
+        Box::pin(self.serve_when_current(Arc::new(request), rights, attempt)).await
     }
 
     async fn serve_when_current(
         &self,
         request: Arc<Request>,
         rights: ClientRights,
+        attempt: &mut Attempt,
     ) -> Result<RegistryReply, Error> {
         let (began, world) = (self.now(), &self.state.world);
         let deadline = began.plus(REQUEST_MAX);
@@ -144,7 +160,15 @@ impl Registry {
         let unavailable =
             |reason| Code::Unavailable.because(format!("The registry cannot read _schemas now: {reason}."));
         let store = store.map_err(|failure| unavailable(failure.reason))?;
-        Ok(match self.evaluate(&request, store, Age::Current, &rights).await? {
+        let outcome = self.evaluate(&request, store, Age::Current, &rights).await;
+
+        // A command without records changes nothing: each serializer registers its schema again when it starts.
+        if let Request::Write(command) = &*request {
+            attempt.is_change = !matches!(outcome, Ok(Outcome::Answer(_)));
+            attempt.event.detail = audit_detail(command);
+        }
+
+        Ok(match outcome? {
             Outcome::Answer(answer) => succeed(answer),
             Outcome::Write(command) => {
                 let reply = self.write(&command, deadline).await;
@@ -186,6 +210,20 @@ impl Registry {
             }
         };
         self.state.world.blocking(work).await
+    }
+}
+
+/// What the path does not say. Schemas, their metadata and their rules stay out, because they may hold secrets.
+fn audit_detail(command: &Command) -> String {
+    match command {
+        Command::DeleteSubject { permanent: true, .. } | Command::DeleteVersion { permanent: true, .. } => {
+            "permanent".to_owned()
+        }
+        Command::Configure { change: Some(change), .. } => {
+            change.compatibility_level.map(|level| format!("compatibility {level:?}")).unwrap_or_default()
+        }
+        Command::SetMode { mode: Some(mode), .. } => format!("mode {mode:?}"),
+        _ => String::new(),
     }
 }
 

@@ -1,6 +1,7 @@
 //! The registry's access to this broker: metadata, ACLs, and the log of `_schemas-0`.
 
 use crate::{group::confirm_leadership, state::Broker};
+use klamm_audit::AuditLog;
 use klamm_auth::session::Client;
 use klamm_client::{ClientError, Connection};
 use klamm_coordinator_runtime::{CoordinatorLog, outcome_of};
@@ -99,6 +100,10 @@ impl Host for Broker {
 
     fn connect(&self, broker: BrokerId) -> BoxFuture<'_, Result<Connection, ClientError>> {
         Box::pin(self.connect_to(broker))
+    }
+
+    fn audit(&self) -> &AuditLog {
+        &self.audit
     }
 
     fn permits(&self, client: &Client, operation: Operation, resource: Resource<'_>) -> bool {

@@ -66,7 +66,24 @@ impl AuditLog {
     /// Begins a request that may change something.
     #[must_use]
     pub fn attempt(&self, event: AuditEvent) -> Attempt {
-        Attempt { log: self.clone(), event, is_discarded: false }
+        Attempt { log: self.clone(), event, is_change: true }
+    }
+
+    /// Begins an anonymous request that changes nothing. The server corrects both as it learns more.
+    #[must_use]
+    pub fn http_attempt(&self, server: &str, address: String, method: &str, path: &str) -> Attempt {
+        // Routers ignore empty segments, with which a client could push the name beyond the size limit.
+        let segments = Vec::from_iter(path.split('/').filter(|segment| !segment.is_empty()));
+        let event = AuditEvent {
+            server: server.to_owned(),
+            principal: "User:ANONYMOUS".to_owned(),
+            address,
+            operation: method.to_owned(),
+            resource: format!("/{}", segments.join("/")),
+            ..AuditEvent::default()
+        };
+
+        Attempt { log: self.clone(), event, is_change: false }
     }
 
     /// Writes the counts, and begins the next period. Returns true if nothing is being counted any more.
@@ -96,7 +113,8 @@ impl AuditLog {
 pub struct Attempt {
     pub log: AuditLog,
     pub event: AuditEvent,
-    is_discarded: bool,
+    /// Other requests are recorded only if they are denied.
+    pub is_change: bool,
 }
 
 impl Attempt {
@@ -112,13 +130,13 @@ impl Attempt {
     }
 
     pub fn discard(mut self) {
-        self.is_discarded = true;
+        self.is_change = false;
     }
 }
 
 impl Drop for Attempt {
     fn drop(&mut self) {
-        if !self.is_discarded {
+        if self.is_change || self.event.result == AuditResult::Denied {
             self.log.record(std::mem::take(&mut self.event));
         }
     }

@@ -3,7 +3,7 @@
 use super::{
     Answer, Failure, Request,
     access::{Caller, Right},
-    no_route, routes,
+    audit, no_route, routes,
 };
 use crate::{
     metrics,
@@ -11,6 +11,7 @@ use crate::{
     worker::{Health, Worker},
 };
 use axum::Router;
+use klamm_audit::AuditLog;
 use klamm_connect_api::{Reply, panics};
 use klamm_exposition::MetricsFormat;
 use klamm_http::{
@@ -54,14 +55,20 @@ pub async fn bind(Address { host, port }: &Address) -> Result<(Box<dyn Listener>
 
 pub async fn listen(mut listener: Box<dyn Listener>, routes: Routes, worker: Arc<Worker>) {
     let router = (routes == Routes::All).then(routes::all);
+    let log = AuditLog::new(klamm_world::real::world());
     let handler: Handler =
-        Arc::new(move |request| Box::pin(respond(worker.clone(), router.clone(), request)));
+        Arc::new(move |request| Box::pin(respond(worker.clone(), router.clone(), log.clone(), request)));
     let server = Server::new(klamm_world::real::world(), "REST");
     server.serve(listener.as_mut(), Mode::KeepAlive, handler).await;
 }
 
 /// Without a router there are only the metrics.
-async fn respond(worker: Arc<Worker>, router: Option<Router>, request: server::Request) -> Response {
+async fn respond(
+    worker: Arc<Worker>,
+    router: Option<Router>,
+    log: AuditLog,
+    request: server::Request,
+) -> Response {
     let text = |name| {
         request.headers().get(name).and_then(|value| value.to_str().ok()).unwrap_or_default().to_owned()
     };
@@ -72,6 +79,8 @@ async fn respond(worker: Arc<Worker>, router: Option<Router>, request: server::R
     let host = text(header::HOST);
     let authorization = if router.is_some() { text(header::AUTHORIZATION) } else { String::new() };
     let caller = worker.callers.identify(&worker.settings, authorization.as_bytes()).await;
+    let attempt = audit::begin(&log, &worker, &caller, &request);
+
     let late = |_| Err(Failure(500, "Request timed out".to_owned()));
     let routed = match router {
         Some(router) => timeout(REQUEST_MAX, route(worker, router, host.clone(), &caller, request))
@@ -79,7 +88,10 @@ async fn respond(worker: Arc<Worker>, router: Option<Router>, request: server::R
             .unwrap_or_else(late),
         None => Err(no_route()),
     };
-    routed.unwrap_or_else(|failure| to_response(Err(failure), &host))
+
+    let response = routed.unwrap_or_else(|failure| to_response(Err(failure), &host));
+    audit::finish(attempt, !authorization.is_empty(), &response);
+    response
 }
 
 pub(super) fn to_response(answer: Answer, host: &str) -> Response {

@@ -2,6 +2,7 @@
 
 mod access;
 mod action;
+mod audit;
 mod connectors;
 mod http;
 mod offsets;
