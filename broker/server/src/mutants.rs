@@ -1,6 +1,10 @@
 //! The seeded bugs of this crate.
 
 klamm_types::mutants! {
+    /// A former coordinator gives a commit up if its successor is not ready.
+    ForwardCommitOnce,
+    /// A broker stops while producers with `acks=0` still take it for the leader.
+    StopBeforeMetadataRefresh,
     /// A former leader forwards a batch with `acks=0` before its successor knows of the election.
     ForwardToUnawareLeader,
     /// A broker without a lease asks the others only whether it is fenced, and not who leads.

@@ -173,6 +173,10 @@ fn decide(broker: &Broker, probes: Probes<'_>) -> Contact {
 }
 
 fn record_contact(broker: &Broker, contact: Contact) {
+    if broker.linger.has_begun() {
+        return;
+    }
+
     let before = broker.session.replace_contact(contact);
     if before == contact {
         return;

@@ -141,6 +141,10 @@ async fn hand_over(broker: &Broker, registration: &mut RegistrationHandle) {
         }
         deadline = broker.node.now().plus(broker.controller.stretch(HAND_OVER_MAX));
     }
+
+    if others_are_active(&broker.metadata.image(), broker.node.id) {
+        broker.linger.wait(&broker.node.world, now).await;
+    }
 }
 
 /// The number of partitions that the steps of the controlled shutdown have not reached.

@@ -71,6 +71,7 @@ pub struct Broker {
     pub(crate) check_memory: super::CheckMemory,
     pub(crate) client_decisions: Semaphore,
     pub(crate) fetches: FetchContext,
+    pub(crate) linger: super::linger::Linger,
     pub(crate) throttles: Throttles,
     pub(crate) log_moves: super::log_moves::LogMoves,
     pub(crate) unreachable_leaders: UnreachableLeaders,
@@ -134,6 +135,7 @@ impl Broker {
         Self {
             metadata: MetadataView::new(world.clone()),
             session: BrokerSession::default(),
+            linger: super::linger::Linger::default(),
             channel: ControllerChannel::new(world.clone(), settings, controller.clone(), node.peers.clone()),
             groups: Groups::new(world.clone(), settings, node.metrics.groups.clone()),
             transactions: Transactions::new(world.clone(), settings, node.metrics.transactions.clone()),

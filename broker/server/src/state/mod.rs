@@ -9,6 +9,7 @@ pub(crate) mod client_quotas;
 mod cluster_clock;
 pub mod demotions;
 pub(crate) mod host_info;
+pub(crate) mod linger;
 mod links;
 pub(crate) mod log_moves;
 pub(crate) mod loggers;

@@ -1,14 +1,18 @@
 //! JoinGroup: joins a group, or rejoins it. The response is sent when all members have joined.
 
+use super::forward::ASK_AGAIN_AFTER;
 use crate::api::call::Call;
 use klamm_group::Request;
-use klamm_protocol::{JoinGroupRequest, JoinGroupResponse};
+use klamm_protocol::{ErrorCode, JoinGroupRequest, JoinGroupResponse};
 use klamm_security::acl::Operation;
 use klamm_types::Str;
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 /// The first version whose response may lack the protocol's name.
 const NO_PROTOCOL_FROM: i16 = 7;
+
+/// A KafkaJS consumer crashes and restarts if its coordinator is loading. Most loads are shorter than this.
+const AWAIT_LOAD_MAX: Duration = Duration::from_secs(1);
 
 pub async fn handle(call: Arc<Call>, request: JoinGroupRequest) -> JoinGroupResponse {
     let group = request.group_id.clone();
@@ -21,6 +25,16 @@ pub async fn handle(call: Arc<Call>, request: JoinGroupRequest) -> JoinGroupResp
             ..Default::default()
         };
     }
-    let member_uuid = call.broker.node.world.uuid();
-    call.ask_group(&group, Request::Join(request, member_uuid)).await
+
+    let node = &call.broker.node;
+    let member_uuid = node.world.uuid();
+    loop {
+        let response: JoinGroupResponse =
+            call.ask_group(&group, Request::Join(request.clone(), member_uuid)).await;
+        let is_loading = response.error_code == ErrorCode::CoordinatorLoadInProgress.code();
+        if !is_loading || node.now().since(call.arrived) >= AWAIT_LOAD_MAX {
+            return response;
+        }
+        node.world.sleep(ASK_AGAIN_AFTER).await;
+    }
 }

@@ -5,6 +5,7 @@ pub mod consumer_group_heartbeat;
 pub mod delete_groups;
 pub mod describe_groups;
 pub mod find_coordinator;
+mod forward;
 pub mod heartbeat;
 pub mod join_group;
 pub mod leave_group;

@@ -1,6 +1,7 @@
 //! OffsetCommit: commits the offsets of a group. Errors for missing topics and partitions are added here; the coordinator handles the rest.
 
-use crate::api::call::Call;
+use super::forward::{ASK_AGAIN_AFTER, FORWARD_MAX, to_coordinator};
+use crate::{api::call::Call, mutants};
 use klamm_evidence::ClientActivity;
 use klamm_group::Request;
 use klamm_metadata::Image;
@@ -16,11 +17,51 @@ use std::{collections::BTreeMap, sync::Arc};
 /// The first version with topic ids (KIP-848).
 const TOPIC_IDS_FROM: i16 = 10;
 
+const KAFKA_GO_VERSION: i16 = 2;
+
+/// It has the same fields and errors, and is not forwarded again.
+const FORWARDED_VERSION: i16 = 3;
+
 pub async fn handle(call: Arc<Call>, request: OffsetCommitRequest) -> OffsetCommitResponse {
-    let group = request.group_id.clone();
     call.record_activity(&ClientActivity { commits: 1, ..ClientActivity::default() });
     let by_id = call.version >= TOPIC_IDS_FROM;
-    commit(&call, request, by_id, |known| call.ask_group(&group, Request::CommitOffsets(known))).await
+    commit(&call, request, by_id, |known| ask_coordinator(&call, known)).await
+}
+
+/// kafka-go repeats a commit at the former coordinator, and then returns the error to the application. Only a heartbeat
+/// makes it look for the new one, so only a member's commit is forwarded. To the coordinator that is like a retry of
+/// the client: it checks member and generation as always.
+async fn ask_coordinator(call: &Call, request: OffsetCommitRequest) -> OffsetCommitResponse {
+    let group = request.group_id.clone();
+    let is_forwarded = call.version == KAFKA_GO_VERSION && request.generation_id_or_member_epoch >= 0;
+    let copy = is_forwarded.then(|| request.clone());
+    let response = call.ask_group(&group, Request::CommitOffsets(request)).await;
+    let Some(request) = copy.filter(|_| is_moving(&response)) else { return response };
+
+    let node = &call.broker.node;
+    let forwarding = Box::pin(async {
+        loop {
+            let answer = to_coordinator(&call.broker, &group, &request, FORWARDED_VERSION).await?;
+            if !is_moving(&answer) || mutants::ForwardCommitOnce.active() {
+                return Some(answer);
+            }
+            node.world.sleep(ASK_AGAIN_AFTER).await;
+        }
+    });
+
+    match node.world.deadline(node.now().plus(FORWARD_MAX), forwarding).await {
+        Ok(Some(forwarded)) if error_codes(&forwarded).all(|code| code == 0) => forwarded,
+        _ => response,
+    }
+}
+
+fn is_moving(response: &OffsetCommitResponse) -> bool {
+    let moving = [ErrorCode::NotCoordinator.code(), ErrorCode::CoordinatorLoadInProgress.code()];
+    error_codes(response).any(|code| moving.contains(&code))
+}
+
+fn error_codes(response: &OffsetCommitResponse) -> impl Iterator<Item = i16> {
+    response.topics.iter().flat_map(|topic| &topic.partitions).map(|partition| partition.error_code)
 }
 
 /// Checks the permissions and the partitions. `ask` commits the offsets of those that are left.

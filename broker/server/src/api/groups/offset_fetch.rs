@@ -1,11 +1,9 @@
 //! OffsetFetch: the committed offsets of groups. Versions up to 7 return those of one group.
 
-use crate::{
-    api::{call::Call, limits::remove_repeated},
-    group::Groups,
-};
+use super::forward::{FORWARD_MAX, to_coordinator};
+use crate::api::{call::Call, limits::remove_repeated};
 use klamm_group::Request;
-use klamm_metadata::{Image, decide::CONSUMER_OFFSETS};
+use klamm_metadata::Image;
 use klamm_protocol::{
     ErrorCode, OffsetFetchRequest, OffsetFetchResponse,
     offset_fetch_request::{OffsetFetchRequestGroup, OffsetFetchRequestTopics},
@@ -16,7 +14,7 @@ use klamm_protocol::{
 };
 use klamm_security::acl::Operation;
 use klamm_types::{Str, TopicId, Uuid};
-use std::{collections::BTreeSet, sync::Arc, time::Duration};
+use std::{collections::BTreeSet, sync::Arc};
 
 /// The first version with an error code for the group.
 const GROUP_ERROR_FROM: i16 = 2;
@@ -24,8 +22,6 @@ const GROUP_ERROR_FROM: i16 = 2;
 const BATCHED_FROM: i16 = 8;
 /// The first version with topic ids (KIP-848).
 const TOPIC_IDS_FROM: i16 = 10;
-
-const FORWARD_MAX: Duration = Duration::from_secs(2);
 
 pub async fn handle(call: Arc<Call>, mut request: OffsetFetchRequest) -> OffsetFetchResponse {
     if call.version < BATCHED_FROM {
@@ -98,34 +94,19 @@ async fn ask_coordinator(
     );
     let Some(group) = copy.filter(|_| is_temporary) else { return response };
 
+    // It is not forwarded again, because a broker is not librdkafka.
     let node = &call.broker.node;
-    let forwarding = Box::pin(forward(call, group, require_stable));
-    match node.world.deadline(node.now().plus(FORWARD_MAX), forwarding).await {
-        Ok(Some(forwarded)) if forwarded.error_code == 0 => forwarded,
+    let request = OffsetFetchRequest { groups: vec![group], require_stable, ..Default::default() };
+    let forwarding = Box::pin(to_coordinator(&call.broker, &id, &request, TOPIC_IDS_FROM - 1));
+    let forwarded = node.world.deadline(node.now().plus(FORWARD_MAX), forwarding).await.ok().flatten();
+
+    match forwarded.and_then(|mut response| response.groups.pop()) {
+        Some(forwarded) if forwarded.error_code == 0 => forwarded,
         _ => {
             call.hang_up("the offsets of a group are not available");
             response
         }
     }
-}
-
-/// Asks with the broker's identity, so the caller checks the client's permissions. The request is not forwarded again,
-/// because a broker is not librdkafka.
-async fn forward(
-    call: &Call,
-    group: OffsetFetchRequestGroup,
-    require_stable: bool,
-) -> Option<OffsetFetchResponseGroup> {
-    let image = call.broker.metadata.image();
-    let coordinator =
-        image.partition(CONSUMER_OFFSETS, Groups::partition_of(&image, &group.group_id)?)?.leader;
-    if coordinator == call.broker.node.id {
-        return None;
-    }
-
-    let request = OffsetFetchRequest { groups: vec![group], require_stable, ..Default::default() };
-    let mut connection = call.broker.connect_to(coordinator).await.ok()?;
-    connection.call_with_max_version(&request, TOPIC_IDS_FROM - 1, FORWARD_MAX).await.ok()?.groups.pop()
 }
 
 /// Sets the name of a topic that the request names by id, or the other way round.

@@ -65,6 +65,10 @@ pub async fn handle(call: Arc<Call>, request: FetchRequest) -> FetchResponse {
     let bytes_max = call.limit_fetched_bytes(bytes_max);
     let (session, incremental) = (fetch.session, fetch.incremental);
     let outcomes = read_enough(&call, &request, fetch, bytes_max).await;
+    if call.broker.linger.has_begun() {
+        // KafkaJS deadlocks when it gets records from a broker that its metadata no longer lists.
+        call.hang_up("the broker is stopping");
+    }
     count_throttled(&call, &outcomes);
     let mut response = FetchResponse { session_id: session, ..Default::default() };
     let mut topics: BTreeMap<usize, FetchableTopicResponse> = BTreeMap::new();

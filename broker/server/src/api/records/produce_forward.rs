@@ -7,7 +7,11 @@
 //! No batch is stored twice: this broker has refused it before the append, and sends it once. The leader forwards it no
 //! further, because it arrives with `acks=1`. A connection awaits its answers in turn, so its batches keep their order.
 
-use crate::{api::call::Call, mutants, state::Broker};
+use crate::{
+    api::call::Call,
+    mutants,
+    state::{Broker, linger::STALE_METADATA_MAX},
+};
 use klamm_client::Connection;
 use klamm_net::Reservation;
 use klamm_partition::{AppendInfo, PendingProduce, ProduceResult};
@@ -18,9 +22,6 @@ use klamm_protocol::{
 };
 use klamm_types::{BrokerId, LeaderEpoch, Mono, Offset, PartitionIndex, Str, Uuid, Wall};
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
-
-/// kafka-go refreshes its metadata within its `MetadataTTL` of 6 s.
-const STALE_METADATA_MAX: Duration = Duration::from_millis(6500);
 
 const FORWARD_MAX: Duration = Duration::from_secs(2);
 const ASK_AGAIN_AFTER: Duration = Duration::from_millis(20);
@@ -80,6 +81,10 @@ impl KeptBatches {
                 let Ok(Some(appended)) = broker.node.world.deadline(deadline, sending).await else { break };
                 outcomes[slot] = Ok(appended);
             }
+        }
+
+        if outcomes.iter().any(Result::is_ok) {
+            broker.linger.note_write(call.arrived);
         }
     }
 }

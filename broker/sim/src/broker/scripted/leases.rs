@@ -11,9 +11,12 @@ use crate::{
 };
 use klamm_protocol::{
     AlterPartitionReassignmentsRequest, ApiVersionsRequest, CreateTopicsRequest, ElectLeadersRequest,
-    ErrorCode, FindCoordinatorRequest, ProduceRequest,
+    ErrorCode, FetchRequest, FindCoordinatorRequest, JoinGroupRequest, OffsetCommitRequest, ProduceRequest,
+    SyncGroupRequest,
     alter_partition_reassignments_request::{ReassignablePartition, ReassignableTopic},
     create_topics_request::{CreatableReplicaAssignment, CreatableTopic},
+    join_group_request::JoinGroupRequestProtocol,
+    offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic},
 };
 use klamm_records::{BatchBuilder, Compression};
 use klamm_types::Offset;
@@ -213,7 +216,7 @@ fn a_broker_without_a_controller_listener_hands_over() {
 }
 
 /// Like kafka-go, the producer stays with the old leader for 6 s. The successor learns of its election late.
-async fn leader_moves_under_acks_0(simulation: Simulation) -> Result<(), Violation> {
+async fn leader_moves_under_acks_0(simulation: Simulation, is_shutdown: bool) -> Result<(), Violation> {
     let setup = start_dedicated(&simulation).await;
     let mut client = connect(&setup, setup.node(2)).await;
     simulation.slow_link(&setup.node(1).host, &setup.node(3).host, SECOND / 5);
@@ -228,9 +231,21 @@ async fn leader_moves_under_acks_0(simulation: Simulation) -> Result<(), Violati
     };
     let moving = async {
         simulation.sleep(SECOND / 5).await;
-        elect(&setup, (TOPIC, 0), [3, 2, 4]).await;
+        if is_shutdown {
+            setup.node(2).stop()
+        } else {
+            elect(&setup, (TOPIC, 0), [3, 2, 4]).await
+        }
+
+        simulation.sleep(3 * SECOND).await;
+        let Ok(mut consumer) = Client::connect(&setup.world, setup.node(2).host.name()).await else {
+            return false;
+        };
+        consumer.call(11, &FetchRequest::default()).await.is_ok()
     };
-    tokio::join!(writing, moving).0?;
+    let (written, serves_consumers) = tokio::join!(writing, moving);
+    written?;
+    require(serves_consumers != is_shutdown, "only a stopping broker sends its consumers away")?;
 
     simulation.sleep(SETTLE).await;
     require(setup.leader(setup.node(3)).await.id == 3, "the leader has not moved")?;
@@ -246,7 +261,66 @@ async fn leader_moves_under_acks_0(simulation: Simulation) -> Result<(), Violati
 
 #[test]
 fn a_former_leader_forwards_records_with_acks_0() {
-    check_seeds(leader_moves_under_acks_0, mutants::ForwardToUnawareLeader, 0..3);
+    check_seeds(
+        |simulation| leader_moves_under_acks_0(simulation, false),
+        mutants::ForwardToUnawareLeader,
+        0..3,
+    );
+    check_seeds(
+        |simulation| leader_moves_under_acks_0(simulation, true),
+        mutants::StopBeforeMetadataRefresh,
+        0..3,
+    );
+}
+
+/// Like kafka-go, the member stays with the old coordinator. The successor learns of its election late.
+async fn coordinator_moves_under_commits(simulation: Simulation) -> Result<(), Violation> {
+    let setup = start_dedicated(&simulation).await;
+    let join = JoinGroupRequest {
+        group_id: GROUP.into(),
+        session_timeout_ms: 60_000,
+        rebalance_timeout_ms: 60_000,
+        protocol_type: "any".into(),
+        protocols: vec![JoinGroupRequestProtocol { name: "range".into(), ..Default::default() }],
+        ..Default::default()
+    };
+    let member = setup.call(setup.node(2), 3, &join).await;
+    let sync = SyncGroupRequest {
+        group_id: GROUP.into(),
+        member_id: member.member_id.clone(),
+        generation_id: member.generation_id,
+        ..Default::default()
+    };
+    assert_eq!(setup.call(setup.node(2), 3, &sync).await.error_code, 0);
+
+    let commits_in = async |generation| {
+        let partitions = vec![OffsetCommitRequestPartition::default()];
+        let request = OffsetCommitRequest {
+            group_id: GROUP.into(),
+            member_id: member.member_id.clone(),
+            generation_id_or_member_epoch: generation,
+            topics: vec![OffsetCommitRequestTopic { name: TOPIC.into(), partitions, ..Default::default() }],
+            ..Default::default()
+        };
+        setup.call(setup.node(2), 2, &request).await.topics[0].partitions[0].error_code == 0
+    };
+    let committing = async {
+        for _ in 0..100 {
+            require(commits_in(member.generation_id).await, "a member's commit fails")?;
+            simulation.sleep(SECOND / 50).await;
+        }
+        Ok::<(), Violation>(())
+    };
+    simulation.slow_link(&setup.node(1).host, &setup.node(3).host, SECOND / 5);
+    tokio::join!(committing, elect(&setup, OFFSETS, [3, 2, 4])).0?;
+
+    require(coordinator_according_to(&setup, 2).await == 3, "the coordinator has not moved")?;
+    require(!commits_in(member.generation_id + 1).await, "a commit of another generation is accepted")
+}
+
+#[test]
+fn a_former_coordinator_forwards_the_commits_of_kafka_go() {
+    check_seeds(coordinator_moves_under_commits, mutants::ForwardCommitOnce, 0..3);
 }
 
 async fn successor_is_paused(simulation: Simulation, is_shutdown: bool) -> Result<(), Violation> {
