@@ -12,9 +12,11 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use futures::{FutureExt, StreamExt, stream::FuturesUnordered};
+use klamm_client::Login;
 use klamm_http::Method;
 use klamm_http::client::{BaseUrl, Client, Credentials, RequestBuilder, Response, Rules};
 use klamm_http::header::{ACCEPT, CONTENT_TYPE};
+use klamm_world::World;
 
 use crate::{Call, Error, Reply, Transport};
 
@@ -36,6 +38,9 @@ pub struct Http {
     servers: Vec<BaseUrl>,
     /// The index of the server that has answered last.
     preferred: Arc<AtomicUsize>,
+    /// It supplies a bearer token before each call.
+    login: Option<(World, Login)>,
+    token: Option<String>,
 }
 
 /// The indexes of the servers that have failed during one call, each with its cause.
@@ -63,7 +68,25 @@ impl Http {
             answer_bytes_max: Some(REPLY_BYTES_MAX),
             ..Rules::default()
         };
-        Ok(Http { client: Client::new(rules.clone()), rules, servers, preferred: Arc::default() })
+        Ok(Http {
+            client: Client::new(rules.clone()),
+            rules,
+            servers,
+            preferred: Arc::default(),
+            login: None,
+            token: None,
+        })
+    }
+
+    /// Sends the OAuth token of `login`, if it has one, to the servers that have no other credentials.
+    #[must_use]
+    pub fn with_token_of(self, world: &World, login: Option<Login>) -> Http {
+        let is_needed = self.servers.iter().any(|server| !server.has_credentials());
+        Http { login: login.filter(|_| is_needed).map(|login| (world.clone(), login)), ..self }
+    }
+
+    pub fn has_tls(&self) -> bool {
+        self.servers.iter().all(BaseUrl::has_tls)
     }
 
     /// Adds credentials to a client that has none. The new client has its own connections, but both know which server
@@ -74,11 +97,17 @@ impl Http {
             rules: self.rules.clone(),
             servers: self.servers.iter().map(|server| server.clone().or_credentials(credentials)).collect(),
             preferred: Arc::clone(&self.preferred),
+            login: None,
+            token: None,
         }
     }
 
-    fn call<'a>(&'a self, method: &'a str, target: &'a str, body: Vec<u8>) -> Call<'a, Reply> {
+    fn call<'a>(&'a mut self, method: &'a str, target: &'a str, body: Vec<u8>) -> Call<'a, Reply> {
         Box::pin(async move {
+            if let Some((world, login)) = &self.login {
+                self.token = login.bearer_token(world).await?;
+            }
+
             let method =
                 method.parse().map_err(|_| Error::Unusable(format!("{method} is no method of HTTP")))?;
             if method == Method::GET {
@@ -151,8 +180,11 @@ impl Http {
     }
 
     fn request(&self, server: usize, method: Method, target: &str) -> Result<RequestBuilder, Error> {
+        let token = self.token.clone().map(Credentials::Bearer);
+        let server = self.servers[server].clone().or_credentials(token.as_ref());
+
         // No repetition helps, so this is reported like a registry's own refusal of the subject.
-        let request = self.client.request_to(method, &self.servers[server], target);
+        let request = self.client.request_to(method, &server, target);
         let request = request.map_err(|error| Error::Refused { status: 400, message: error.to_string() })?;
         Ok(request.header(CONTENT_TYPE, MEDIA_TYPE).header(ACCEPT, format!("{MEDIA_TYPE}, application/json")))
     }

@@ -6,6 +6,7 @@ use super::{
     transport::Verified,
 };
 use crate::options::{Mapping, Options};
+use klamm_auth::registry_login;
 use klamm_connect_api::{Error, Result, Surroundings};
 use klamm_connect_core::{Data, DataError, Problem, Settings};
 use klamm_registry_client::{self as client, Credentials, Decoder, Http, Registry};
@@ -65,8 +66,10 @@ impl Registered {
         let credentials = secret(&TOKEN).map(Credentials::Bearer).or(secret(&LOGIN).map(Credentials::Basic));
         let http = Http::new(settings.text(&URL), tls, credentials.as_ref(), IDLE_MAX)
             .map_err(|error| vec![Problem::error(URL.name, error.to_string())])?;
+        let login = registry_login::parse(&own.0)
+            .map_err(|reason| vec![Problem::error(registry_login::TOKEN_URL, reason)])?;
         Ok(Self {
-            registry: Registry(Verified(http)),
+            registry: Registry(Verified(http.with_token_of(&klamm_world::real::world(), login))),
             options,
             codecs: Decoder::default(),
             known_topics: BTreeSet::new(),

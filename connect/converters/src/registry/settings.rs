@@ -173,7 +173,7 @@ const HARMLESS: &[&str] = &[
 /// Each needs Java, unless it is empty or has one of these values. A class may have any package.
 const JAVA_ONLY: &[(&str, &[&str])] = &[
     ("basic.auth.credentials.source", &["URL", "USER_INFO"]),
-    ("bearer.auth.credentials.source", &["STATIC_TOKEN"]),
+    ("bearer.auth.credentials.source", &["STATIC_TOKEN", "OAUTHBEARER"]),
     ("bearer.auth.", &[]),
     ("request.header.", &[]),
     ("proxy.", &["-1"]),
@@ -207,6 +207,7 @@ fn matches(name: &str, entry: &str) -> bool {
 
 fn is_accepted(name: &str) -> bool {
     KEYS.iter().any(|key| key.name == name)
+        || klamm_auth::registry_login::SETTINGS.iter().any(|(entry, _)| matches(name, entry))
         || [LOGIN.name, TOKEN.name].iter().chain(HARMLESS).any(|entry| matches(name, entry))
 }
 
