@@ -1,6 +1,6 @@
 //! The workers of Kafka Connect that belong to a Cluster.
 
-use crate::{Condition, Config, Resources, Template};
+use crate::{Condition, Config, Resources, SecretKeyRef, Template};
 use kube::KubeSchema;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -23,6 +23,9 @@ pub struct Connect {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 11))]
     pub listener: Option<String>,
+    /// Client credentials of the workers. They then use a listener with the authentication oauth.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub oauth: Option<WorkerOAuth>,
     /// Connectors, converters and single message transforms (SMTs), in addition to those of Apache Kafka.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
@@ -46,6 +49,27 @@ pub struct Connect {
     /// workers, and get each new Connector that they can run. Tables start them without this field.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub native: Option<NativeWorkers>,
+}
+
+/// The workers' client at the identity provider.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct WorkerOAuth {
+    /// URL of the token endpoint.
+    #[schemars(length(min = 1, max = 2048))]
+    pub token_url: String,
+    /// Id of the client.
+    #[schemars(length(min = 1, max = 253))]
+    pub client_id: String,
+    /// Secret of the client. A new value restarts the workers.
+    pub client_secret_ref: SecretKeyRef,
+    /// Scopes to request, separated by spaces. Default: none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 2048))]
+    pub scope: Option<String>,
+    /// User name that the brokers find in the client's tokens. The operator grants the workers' ACLs to it.
+    #[schemars(length(min = 1, max = 253))]
+    pub username: String,
 }
 
 /// A pool that runs the klamm-worker binary.

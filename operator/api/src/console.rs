@@ -1,10 +1,10 @@
 //! The web console of a Cluster.
 
-use crate::{Condition, Resources, Template};
+use crate::{Condition, Resources, SecretKeyRef, Template};
 use kube::KubeSchema;
 use serde::{Deserialize, Serialize};
 
-/// The web console. It has no credentials: people log in as their Kafka user.
+/// The web console. It has no permissions: people log in as their Kafka user, or with single sign-on.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Console {
@@ -15,6 +15,9 @@ pub struct Console {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 11))]
     pub listener: Option<String>,
+    /// Single sign-on with OpenID Connect. The console then uses a listener with the authentication oauth.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub oidc: Option<ConsoleOidc>,
     /// Host names under which an Ingress or a Gateway publishes the console. With them, all namespaces can reach its
     /// port. Default: none, and only the Cluster's namespace can.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -32,6 +35,30 @@ pub struct Console {
     /// Labels, annotations and scheduling of the pod.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub template: Option<Template>,
+}
+
+/// The console's client at the identity provider.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct ConsoleOidc {
+    /// URL of the issuer, such as `https://login.example.com/realms/shop`.
+    #[schemars(length(min = 1, max = 2048))]
+    pub issuer_url: String,
+    /// Id of the client.
+    #[schemars(length(min = 1, max = 253))]
+    pub client_id: String,
+    /// Secret of the client. The pod reads it when it starts. Default: none, for a public client.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub client_secret_ref: Option<SecretKeyRef>,
+    /// Scopes to request beside openid, separated by spaces. Default: profile.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 2048))]
+    pub scope: Option<String>,
+    /// URL at which people open the console. Default: the first of `hosts` with HTTPS, or else
+    /// `http://localhost:3030`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 2048))]
+    pub public_url: Option<String>,
 }
 
 /// Observed state of the console.

@@ -67,13 +67,19 @@ async fn read(context: &Context, names: &PoolNames, cluster: &Cluster) -> Result
             objects::read(context, &names.0, names.own_objects(kind), requested.contains(&kind)).await?,
         );
     }
+    let mut secrets = read_secrets(context, names, &connectors).await?;
+    if let Some(client) = cluster.spec.connect.as_ref().and_then(|spec| spec.oauth.as_ref()) {
+        let name = &client.client_secret_ref.name;
+        let secret = observe::secrets::watched(context, &names.0.namespace, name).await?;
+        secrets.extend(secret.map(|secret| (name.clone(), secret)));
+    }
     Ok(Observed {
         cluster: for_workers(cluster, observe::accepted(context, cluster).as_ref()),
         defaults: context.defaults.clone(),
         now: Time(Timestamp::now()),
         objects,
         warnings,
-        secrets: read_secrets(context, names, &connectors).await?,
+        secrets,
         connectors: is_complete.then_some(connectors),
         running,
         failed: None,

@@ -10,7 +10,7 @@ type Settings = BTreeMap<String, String>;
 pub(crate) const PLAIN_MODULE: &str = "org.apache.kafka.common.security.plain.PlainLoginModule";
 const AUTHORIZER: &str = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
 const MAPPING_RULES: &str = "ssl.principal.mapping.rules";
-const OAUTH: &str = "org.apache.kafka.common.security.oauthbearer";
+pub(crate) const OAUTH: &str = "org.apache.kafka.common.security.oauthbearer";
 
 /// Returns the value of `sasl.mechanism`, or `None` without SASL.
 pub(crate) fn mechanism(authentication: AuthenticationType) -> Option<&'static str> {
@@ -22,6 +22,15 @@ pub(crate) fn mechanism(authentication: AuthenticationType) -> Option<&'static s
         AuthenticationType::Oauth => Some("OAUTHBEARER"),
         AuthenticationType::Gssapi => Some("GSSAPI"),
     }
+}
+
+/// Refuses a URL of an identity provider or of the console that their clients could not use.
+pub(crate) fn check_url(field: &str, url: &str) -> Result<(), Refusal> {
+    let rest = url.strip_prefix("https://").or(url.strip_prefix("http://")).unwrap_or_default();
+    if rest.is_empty() || !rest.bytes().all(|byte| byte.is_ascii_graphic() && !b"@,$'\"".contains(&byte)) {
+        return Err(Refusal::new(Reason::InvalidSpec, format!("{field} is not like https://HOST/PATH")));
+    }
+    Ok(())
 }
 
 /// Returns the value of `security.protocol`.
@@ -48,8 +57,10 @@ pub(super) fn add(
     }
     let Some(Authorization { enabled: Some(true), super_users }) = authorization else { return Ok(()) };
     settings.insert("authorizer.class.name".to_owned(), AUTHORIZER.to_owned());
-    if let Some(wrong) =
-        super_users.iter().flatten().find(|one| !one.starts_with("User:") || one.contains(';'))
+    if let Some(wrong) = super_users
+        .iter()
+        .flatten()
+        .find(|one| !(one.starts_with("User:") || one.starts_with("Group:")) || one.contains(';'))
     {
         let message = format!(
             "spec.authorization.superUsers: {wrong:?} is not one principal; an example is User:admin"
@@ -88,7 +99,7 @@ pub(super) fn check_overridden(
 }
 
 /// Returns the values of a setting in the Cluster and in its pools.
-fn values_of(spec: &ClusterSpec, key: &str) -> Vec<String> {
+pub(crate) fn values_of(spec: &ClusterSpec, key: &str) -> Vec<String> {
     let of_pools = spec.pools.iter().flatten().filter_map(|pool| pool.config.as_ref());
     let values = spec.config.iter().chain(of_pools).filter_map(|config| config.0.get(key));
 

@@ -5,6 +5,7 @@ pub(crate) mod demand;
 pub(crate) mod files;
 mod mirror;
 pub(crate) mod names;
+pub(crate) mod oauth;
 pub(crate) mod objects;
 mod observed;
 pub(crate) mod permissions;
@@ -98,6 +99,10 @@ fn converge(
     plan: &mut Plan,
 ) -> Result<(), Phase> {
     check_names(pool, observed)?;
+    if let Some(client) = &pool.spec.oauth {
+        oauth::secret(client, &observed.secrets)?;
+    }
+    replace_renamed_user(pool, observed, plan)?;
     plan.steps.extend(restored_connectors(pool, observed)?);
     plan.add(observed, objects::prerequisites(pool, kinds, observed)?);
     if !has_network_policies(&observed.cluster.spec) {
@@ -138,6 +143,22 @@ fn converge(
     plan.steps
         .extend(stuck.map(|worker| Step::DeletePod { name: worker.name.clone(), uid: worker.uid.clone() }));
     Ok(())
+}
+
+/// The `username` of a User cannot change, and `spec.connect.oauth` sets it.
+fn replace_renamed_user(pool: &ValidatedPool<'_>, observed: &Observed, plan: &mut Plan) -> Result<(), Phase> {
+    let name = pool.names.user();
+    let wanted = pool.spec.oauth.as_ref().map(|client| client.username.as_str());
+    let user = observed.object(Kind::User, &name).filter(|_| pool.credentials.is_some());
+    if user.is_none_or(|user| user.content["spec"]["username"].as_str() == wanted) {
+        return Ok(());
+    }
+
+    let message = format!("Replacing User {name}, because the workers have another user name");
+    let step = deletion(observed, WorkerKind::Java, true, (Kind::User, name))
+        .filter(|step| !plan.steps.contains(step));
+    plan.steps.extend(step);
+    Err(Phase::Waiting(Reason::Starting, message))
 }
 
 /// A restored Cluster with the name of its source has the source's connectors in the pool's topics. New workers would

@@ -56,12 +56,15 @@ pub(super) fn prerequisites(
         all.push(with_spec(Kind::Topic, name, spec));
     }
     if let Some(credentials) = pool.credentials {
-        let spec = json!({
+        let mut spec = json!({
             "clusterRef": cluster,
             "authentication": { "type": credentials },
             "listener": pool.listener.name,
             "acls": permissions::of_workers(observed, kinds)?,
         });
+        if let Some(client) = &pool.spec.oauth {
+            spec["username"] = json!(client.username);
+        }
         all.push(with_spec(Kind::User, names.user(), spec));
     }
     Ok(all)
@@ -74,7 +77,10 @@ pub(super) fn workers(pool: &ValidatedPool<'_>, observed: &Observed, client: &Se
     let credentials = pool
         .credentials
         .map(|_| secrets::salted_hash(&observed.secrets, &pool.names.user(), secrets::CLIENT_FILE));
-    let config_hash = hash(&format!("{worker}{}", credentials.unwrap_or_default()));
+    let secret = pool.spec.oauth.as_ref().map(|client| &client.client_secret_ref);
+    let secret = secret.map(|source| secrets::salted_hash(&observed.secrets, &source.name, &source.key));
+    let config_hash =
+        hash(&format!("{worker}{}{}", credentials.unwrap_or_default(), secret.unwrap_or_default()));
     let mut files = json!({ "worker.properties": worker });
     if pool.kind == WorkerKind::Java {
         files["log4j2.properties"] = json!(include_str!("log4j2.properties"));

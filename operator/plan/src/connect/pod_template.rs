@@ -79,6 +79,9 @@ fn container(pool: &ValidatedPool<'_>, registry: &str, mounts: &[Value]) -> Valu
     if pool.kind == WorkerKind::Native {
         container["env"] =
             json!([{ "name": POD_IP, "valueFrom": { "fieldRef": { "fieldPath": "status.podIP" } } }]);
+    } else if let Some(client) = &pool.spec.oauth {
+        let option = format!("-Dorg.apache.kafka.sasl.oauthbearer.allowed.urls={}", client.token_url);
+        container["env"] = json!([{ "name": "JDK_JAVA_OPTIONS", "value": option }]);
     }
     container
 }

@@ -1,7 +1,7 @@
 //! Gives converters and tables the address of the Cluster's own registry, its authority, and the workers' login.
 
-use super::{Secrets, Settings, settings::of_user, status::Phase, validated::ValidatedPool};
-use klamm_operator_api::{Cluster, WorkerKind};
+use super::{Secrets, Settings, oauth, settings::of_user, status::Phase, validated::ValidatedPool};
+use klamm_operator_api::{AuthenticationType, Cluster, WorkerKind};
 
 const URL: &str = "schema.registry.url";
 const LOGIN: &str = "basic.auth.";
@@ -42,6 +42,10 @@ pub(crate) fn defaults(
         return Ok(defaults);
     };
 
+    let mut listeners = cluster.status.iter().flat_map(|status| status.listeners.iter().flatten());
+    let takes_tokens = listeners
+        .any(|one| one.name == registry.listener && one.authentication == Some(AuthenticationType::Oauth));
+
     for prefix in prefixes {
         let has = |part: &str| {
             settings.keys().filter_map(|key| key.strip_prefix(prefix)).any(|key| key.contains(part))
@@ -54,7 +58,11 @@ pub(crate) fn defaults(
         let has_login = has("basic.auth.") || has("bearer.auth.");
         let groups =
             Vec::from_iter([(!has_login).then_some(LOGIN), (!has(TLS)).then_some(TLS)].into_iter().flatten());
-        let of_user = of_user(&ValidatedPool::new(cluster, kind)?, secrets, &groups)?;
+        let pool = ValidatedPool::new(cluster, kind)?;
+        let mut of_user = of_user(&pool, secrets, &groups)?;
+        if takes_tokens && !has_login {
+            of_user.extend(pool.spec.oauth.iter().flat_map(oauth::registry_client));
+        }
 
         defaults.extend(of_user.into_iter().map(|(key, value)| (format!("{prefix}{key}"), value)));
         defaults.insert(url_key, registry.url.clone());

@@ -1,7 +1,7 @@
 //! The values of `secretConfig`. The operator copies them into one Secret that all workers mount, so a new Connector restarts no worker.
 //! The name of a file depends on its content: a new value changes the connector's settings, which restarts it.
 
-use super::{Observed, PoolNames, Settings, names::SECRETS_FOLDER};
+use super::{Observed, PoolNames, Settings, names::SECRETS_FOLDER, oauth, validated::spec_or_default};
 use crate::{Reason, Refusal, hash};
 use k8s_openapi::{ByteString, api::core::v1::Secret};
 use klamm_operator_api::{Connector, RunState, SecretKeyRef, WorkerKind};
@@ -61,6 +61,16 @@ pub(crate) fn file<'a>(
     connector: &Connector,
     source: &SecretKeyRef,
 ) -> Result<(String, &'a str), Refusal> {
+    let value = value(secrets, "spec.secretConfig", source)?;
+    Ok((file_prefix(connector) + &salted_hash(secrets, &source.name, &source.key), value))
+}
+
+/// Returns the text to which `field` refers.
+pub(super) fn value<'a>(
+    secrets: &'a Secrets,
+    field: &str,
+    source: &SecretKeyRef,
+) -> Result<&'a str, Refusal> {
     let SecretKeyRef { name, key } = source;
     let manager = secrets
         .get(name)
@@ -70,15 +80,14 @@ pub(crate) fn file<'a>(
             "belongs to the operator".to_owned()
         }
         Some(Ok(value)) if value.len() <= VALUE_MAX => {
-            let value = value.trim_start_matches('\u{feff}').trim_end_matches(['\r', '\n']);
-            return Ok((file_prefix(connector) + &salted_hash(secrets, name, key), value));
+            return Ok(value.trim_start_matches('\u{feff}').trim_end_matches(['\r', '\n']));
         }
         Some(Ok(_)) => format!("has more than {VALUE_MAX} bytes in {key}"),
         Some(Err(_)) => format!("has no UTF-8 text in {key}; spec.connect.volumes can mount it as a file"),
         None if secrets.contains_key(name) => format!("has no key {key}"),
         None => "does not exist".to_owned(),
     };
-    Err(Refusal::new(Reason::SecretUnusable, format!("spec.secretConfig: the Secret {name} {problem}")))
+    Err(Refusal::new(Reason::SecretUnusable, format!("{field}: the Secret {name} {problem}")))
 }
 
 /// Returns the names and the contents of the files in the pool's Secret.
@@ -120,6 +129,11 @@ pub(super) fn data(observed: &Observed, wanted: &[WorkerKind]) -> BTreeMap<Strin
     for connector in connectors {
         let sources = sources(std::slice::from_ref(connector));
         files.extend(sources.filter_map(|source| file(&observed.secrets, connector, source).ok()));
+    }
+    if let Some(client) = &spec_or_default(&observed.cluster).oauth {
+        files.extend(
+            oauth::secret(client, &observed.secrets).ok().map(|value| (oauth::SECRET_FILE.to_owned(), value)),
+        );
     }
     let index = files.keys().map(String::as_str).chain([INDEX]).collect::<Vec<_>>().join(" ");
     files.insert(INDEX.to_owned(), &index);

@@ -3,11 +3,12 @@
 use super::{PoolNames, Settings, demand, settings, status::Phase};
 use crate::{
     Reason, Refusal,
-    cluster::{check_resources, check_template},
+    cluster::{check_resources, check_template, security_config::check_url},
 };
 use k8s_openapi::api::core::v1::ResourceRequirements;
 use klamm_operator_api::{
-    AuthenticationType, Cluster, Connect, CredentialType, ListenerStatus, ListenerType, Resources, WorkerKind,
+    AuthenticationType, Cluster, Connect, CredentialType, ListenerStatus, ListenerType, Resources,
+    WorkerKind, WorkerOAuth,
 };
 use serde_json::json;
 
@@ -19,6 +20,7 @@ static EMPTY: Connect = Connect {
     replicas: None,
     image: None,
     listener: None,
+    oauth: None,
     plugins: None,
     volumes: None,
     resources: None,
@@ -52,8 +54,11 @@ impl<'a> ValidatedPool<'a> {
         let spec = spec_or_default(cluster);
         let status = cluster.status.as_ref().ok_or_else(await_brokers)?;
         let listener = listener(spec, status.listeners.as_deref().unwrap_or_default())?;
-        let credentials = credentials(listener)?;
-        let is_anonymous = credentials == CredentialType::None;
+        let credentials = match &spec.oauth {
+            Some(client) => check_oauth(client, listener).map(|()| CredentialType::None)?,
+            None => credentials(listener)?,
+        };
+        let is_anonymous = credentials == CredentialType::None && spec.oauth.is_none();
         let has_acls = cluster.spec.authorization.as_ref().is_some_and(|acls| acls.enabled == Some(true));
         if is_anonymous && has_acls && spec.listener.is_none() {
             let message = "the Cluster has authorization, so the workers need a listener with authentication; \
@@ -63,6 +68,10 @@ impl<'a> ValidatedPool<'a> {
         let native = spec.native.as_ref().filter(|_| kind == WorkerKind::Native);
         let mut config = settings::check(FIELD, spec.config.as_ref())?;
         config.extend(settings::check(NATIVE_FIELD, native.and_then(|native| native.config.as_ref()))?);
+        let has_sso = cluster.spec.console.as_ref().is_some_and(|console| console.oidc.is_some());
+        if kind == WorkerKind::Native && (has_sso || spec.oauth.is_some()) {
+            config.extend(crate::console::user_claim(&cluster.spec));
+        }
         let (image, resources) = match kind {
             WorkerKind::Java => (spec.image.as_ref(), check_resources(FIELD, spec.resources.as_ref())?),
             WorkerKind::Native => (
@@ -106,7 +115,11 @@ fn await_brokers() -> Phase {
 fn listener<'a>(spec: &Connect, all: &'a [ListenerStatus]) -> Result<&'a ListenerStatus, Phase> {
     let drawbacks = |one: &&ListenerStatus| {
         let is_anonymous = credentials(one) == Ok(CredentialType::None);
-        (credentials(one).is_err(), one.kind != ListenerType::Internal, is_anonymous, one.tls != Some(true))
+        let is_usable = match spec.oauth {
+            Some(_) => one.authentication == Some(AuthenticationType::Oauth),
+            None => credentials(one).is_ok(),
+        };
+        (!is_usable, one.kind != ListenerType::Internal, is_anonymous, one.tls != Some(true))
     };
     let candidates = all.iter().filter(|one| spec.listener.as_ref().is_none_or(|name| *name == one.name));
     match candidates.min_by_key(drawbacks) {
@@ -120,6 +133,14 @@ fn listener<'a>(spec: &Connect, all: &'a [ListenerStatus]) -> Result<&'a Listene
     }
 }
 
+fn check_oauth(client: &WorkerOAuth, listener: &ListenerStatus) -> Result<(), Refusal> {
+    if listener.authentication != Some(AuthenticationType::Oauth) {
+        let message = format!("{FIELD}.oauth needs a listener with the authentication oauth");
+        return Err(Refusal::new(Reason::InvalidSpec, message));
+    }
+    check_url("spec.connect.oauth.tokenUrl", &client.token_url)
+}
+
 fn credentials(listener: &ListenerStatus) -> Result<CredentialType, Refusal> {
     match listener.authentication.unwrap_or_default() {
         AuthenticationType::None => Ok(CredentialType::None),
@@ -129,7 +150,7 @@ fn credentials(listener: &ListenerStatus) -> Result<CredentialType, Refusal> {
         AuthenticationType::Mtls => Ok(CredentialType::Mtls),
         AuthenticationType::Oauth | AuthenticationType::Gssapi => Err(Refusal::unsupported(
             format!("{FIELD}: the authentication of the listener {}", listener.name),
-            "none, scram-sha-512, scram-sha-256, plain, mtls",
+            "none, scram-sha-512, scram-sha-256, plain, mtls, and oauth with spec.connect.oauth",
         )),
     }
 }

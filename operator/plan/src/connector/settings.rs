@@ -89,6 +89,9 @@ fn of_spec(observed: &Observed) -> Result<Settings, Refusal> {
 /// is, and Kafka's client does so with the login of SCRAM, too, if only the mechanism is changed.
 fn check_foreign_servers(settings: &Settings, cluster: &Cluster, pool: WorkerKind) -> Result<(), Phase> {
     for prefix in CLIENTS {
+        if cluster.spec.connect.as_ref().is_some_and(|spec| spec.oauth.is_some()) {
+            crate::connect::oauth::check_client(settings, prefix)?;
+        }
         let get = |name: &str| settings.get(&format!("{prefix}{name}"));
         let has_no_login =
             get("security.protocol").is_some_and(|one| ["PLAINTEXT", "SSL"].contains(&one.as_str()));

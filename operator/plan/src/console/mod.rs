@@ -2,8 +2,10 @@
 //! never affects the brokers.
 
 mod objects;
+mod sso;
 mod validated;
 
+pub use sso::{SECRET_VARIABLE, sso_settings, user_claim};
 pub use validated::ValidatedConsole;
 pub(crate) use validated::describe_change;
 

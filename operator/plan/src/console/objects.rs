@@ -1,6 +1,9 @@
-//! The objects of the console. Its pod complies with the restricted Pod Security Standard, and gets no Secret.
+//! The objects of the console. Its pod complies with the restricted Pod Security Standard. Its only Secret is that of
+//! its client for single sign-on.
 
-use super::{COMPONENT, PORT, ValidatedConsole, name, selector, validated::is_usable};
+use super::{
+    COMPONENT, PORT, SECRET_VARIABLE, ValidatedConsole, name, selector, sso_settings, validated::is_usable,
+};
 use crate::{
     Kind, Resource,
     cluster::{
@@ -10,7 +13,7 @@ use crate::{
     connect::{PoolNames, Settings, demand, properties},
     resources::metadata,
 };
-use klamm_operator_api::{ConnectStatus, ListenerStatus, WorkerKind};
+use klamm_operator_api::{AuthenticationType, ConnectStatus, ListenerStatus, WorkerKind};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 
@@ -92,7 +95,11 @@ fn status_of<'a>(listener: &ValidatedListener, all: &'a [ListenerStatus]) -> Opt
 
 /// The registry's listener, if the console can log in to it.
 fn registry_listener(cluster: &ValidatedCluster) -> Option<&ValidatedListener> {
-    registry::listener(&cluster.accepted.spec, &cluster.listeners).filter(|one| is_usable(one))
+    let has_sso = cluster.console.as_ref().is_some_and(|console| console.oidc.is_some());
+    registry::listener(&cluster.accepted.spec, &cluster.listeners).filter(|one| match has_sso {
+        true => matches!(one.authentication, AuthenticationType::Oauth | AuthenticationType::None),
+        false => is_usable(one),
+    })
 }
 
 /// One trust store verifies the brokers and the registry.
@@ -115,7 +122,9 @@ fn client_settings(
         ("ssl.truststore.type", has_store.then_some("PEM")),
         ("ssl.truststore.certificates", has_store.then_some(&trusted)),
     ];
-    settings.into_iter().filter_map(|(name, value)| Some((name.to_owned(), value?.to_owned()))).collect()
+    let settings =
+        settings.into_iter().filter_map(|(name, value)| Some((name.to_owned(), value?.to_owned())));
+    settings.chain(sso_settings(&cluster.accepted.spec)).collect()
 }
 
 fn arguments(
@@ -136,7 +145,10 @@ fn arguments(
         format!("--allow-host={}", [&own[..], &console.hosts].concat().join(",")),
         format!("--name={}", names.cluster),
     ];
+    let of_host = console.hosts.first().map(|host| format!("https://{host}"));
+    let public_url = console.oidc.as_ref().and_then(|oidc| oidc.public_url.clone().or(of_host));
     let optional = [
+        public_url.map(|url| format!("--public-url={url}")),
         registry.map(|registry| format!("--registry={}", registry.url)),
         pools.first().map(|url| format!("--connect={url}")),
         console.base_path.as_ref().map(|path| format!("--base-path={path}")),
@@ -166,6 +178,9 @@ fn pod_template(
     // The image of an older version would refuse unknown options, but it ignores variables.
     let mut variables = vec![json!({ "name": "KLAMM_CONSOLE_OPERATOR_RECORDS", "value": RECORDS_FOLDER })];
     variables.extend(pools.get(1).map(|url| json!({ "name": "KLAMM_CONSOLE_SECOND_CONNECT", "value": url })));
+    if let Some(secret) = console.oidc.as_ref().and_then(|oidc| oidc.client_secret_ref.as_ref()) {
+        variables.push(json!({ "name": SECRET_VARIABLE, "valueFrom": { "secretKeyRef": secret } }));
+    }
 
     let field = format!("metadata.annotations['{PROPERTIES_ANNOTATION}']");
     let file = json!({ "path": "client.properties", "fieldRef": { "fieldPath": field } });

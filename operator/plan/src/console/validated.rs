@@ -3,10 +3,10 @@
 use super::COMPONENT;
 use crate::{
     Reason, Refusal,
-    cluster::{ValidatedListener, check_resources, check_template},
+    cluster::{ValidatedListener, check_resources, check_template, security_config::check_url},
     labels::is_domain,
 };
-use klamm_operator_api::{AuthenticationType, ClusterSpec, Console};
+use klamm_operator_api::{AuthenticationType, ClusterSpec, Console, ConsoleOidc};
 use serde_json::{Value, json};
 
 const FIELD: &str = "spec.console";
@@ -14,6 +14,7 @@ const FIELD: &str = "spec.console";
 #[derive(Clone, Debug, PartialEq)]
 pub struct ValidatedConsole {
     pub(super) listener: ValidatedListener,
+    pub(super) oidc: Option<ConsoleOidc>,
     pub(super) is_read_only: bool,
     pub(super) hosts: Vec<String>,
     pub(super) base_path: Option<String>,
@@ -38,6 +39,10 @@ impl ValidatedConsole {
         if let Some(path) = console.base_path.as_ref().filter(|path| !is_base_path(path)) {
             return Err(invalid(format!("{FIELD}.basePath: {path:?} is not like /kafka or /tools/kafka")));
         }
+        if let Some(oidc) = &console.oidc {
+            check_url("spec.console.oidc.issuerUrl", &oidc.issuer_url)?;
+            oidc.public_url.iter().try_for_each(|url| check_url("spec.console.oidc.publicUrl", url))?;
+        }
         let resources = match &console.resources {
             None => {
                 json!({ "requests": { "cpu": "10m", "memory": "32Mi" }, "limits": { "memory": "256Mi" } })
@@ -46,6 +51,7 @@ impl ValidatedConsole {
         };
         Ok(Some(Self {
             listener: listener(spec, console, listeners)?.clone(),
+            oidc: console.oidc.clone(),
             is_read_only: console.read_only.unwrap_or_default(),
             template: check_template(FIELD, console.template.as_ref().map(|template| &template.0))?,
             hosts,
@@ -76,11 +82,21 @@ fn listener<'a>(
     console: &Console,
     all: &'a [ValidatedListener],
 ) -> Result<&'a ValidatedListener, Refusal> {
+    if console.oidc.is_some() {
+        let named = all.iter().filter(|one| console.listener.as_ref().is_none_or(|name| *name == one.name));
+        let usable = named.filter(|one| one.authentication == AuthenticationType::Oauth);
+        let best = usable.min_by_key(|one| (one.is_external(), !one.tls));
+        return best
+            .ok_or_else(|| invalid(format!("{FIELD}.oidc needs a listener with the authentication oauth")));
+    }
+
     const NEEDED: &str = "the authentication scram-sha-512, scram-sha-256 or plain";
     if let Some(name) = &console.listener {
         return match all.iter().find(|one| one.name == *name) {
             Some(listener) if is_usable(listener) => Ok(listener),
-            Some(_) => Err(invalid(format!("{FIELD}.listener: {name} needs {NEEDED}, or none"))),
+            Some(_) => Err(invalid(format!(
+                "{FIELD}.listener: {name} needs {NEEDED}, or none; oauth needs {FIELD}.oidc"
+            ))),
             None => Err(invalid(format!("{FIELD}.listener: the Cluster has no listener {name}"))),
         };
     }
@@ -88,7 +104,9 @@ fn listener<'a>(
     let usable = all.iter().filter(|one| if has_acls { has_passwords(one) } else { is_usable(one) });
     let best = usable.min_by_key(|one| (!has_passwords(one), one.is_external(), !one.tls));
     best.ok_or_else(|| {
-        invalid(format!("{FIELD}: people log in with passwords, so add a listener with {NEEDED}"))
+        invalid(format!(
+            "{FIELD}: people log in with passwords, so add a listener with {NEEDED}, or set {FIELD}.oidc"
+        ))
     })
 }
 
@@ -102,7 +120,13 @@ pub(crate) fn describe_change(
     after: Option<&ValidatedConsole>,
 ) -> Option<(&'static str, String)> {
     let Some(after) = after else { return before.map(|_| ("remove", "the console".to_owned())) };
-    let login = if has_passwords(&after.listener) { "with authentication" } else { "without authentication" };
+    let login = if after.oidc.is_some() {
+        "with single sign-on"
+    } else if has_passwords(&after.listener) {
+        "with authentication"
+    } else {
+        "without authentication"
+    };
     let mode = if after.is_read_only { ", read-only" } else { "" };
     let reach = if after.hosts.is_empty() { "this namespace" } else { "all namespaces" };
     let detail = format!("the console for {reach}, {login} on the listener {}{mode}", after.listener.name);
