@@ -8,6 +8,7 @@ use crate::{
 use anyhow::{Context, anyhow};
 use clap::{Args, builder::FalseyValueParser};
 use klamm_console::{Manager, Options, Settings};
+use klamm_plan::console::SECRET_VARIABLE;
 use klamm_world::real::platform::Shutdown;
 use std::{net::SocketAddr, path::PathBuf};
 
@@ -25,6 +26,9 @@ pub struct Arguments {
     /// Path below which a proxy serves the console, such as /kafka; the proxy may pass it on or remove it
     #[arg(long, env = "KLAMM_CONSOLE_BASE_PATH", value_name = "PATH")]
     base_path: Option<String>,
+    /// URL at which people open the console, for single sign-on [default: http://localhost:PORT]
+    #[arg(long, env = "KLAMM_CONSOLE_PUBLIC_URL", value_name = "URL")]
+    public_url: Option<String>,
     /// URLs of the schema registry, separated by commas [default: schema.registry.url in --command-config, else through
     /// the brokers]
     #[arg(long, env = "KLAMM_REGISTRY", value_name = "URL", hide_env_values = true)]
@@ -70,8 +74,18 @@ struct Records {
 }
 
 pub async fn run(arguments: Arguments) -> anyhow::Result<()> {
-    let Arguments { listen, allow_host, base_path, registry, workers, records, read_only, name, connection } =
-        arguments;
+    let Arguments {
+        listen,
+        allow_host,
+        base_path,
+        public_url,
+        registry,
+        workers,
+        records,
+        read_only,
+        name,
+        connection,
+    } = arguments;
     let Workers { mut connect, mut connect_if_up, optional_connect, second_connect } = workers;
     connect.extend(second_connect);
     if optional_connect {
@@ -82,10 +96,23 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<()> {
     let bootstrap =
         parse_bootstrap(&connection.bootstrap()?).map_err(|reason| anyhow!("--bootstrap: {reason}"))?;
     let first = bootstrap.first().map(|(host, port)| format!("{host}:{port}"));
+
+    let mut properties = connection.properties()?;
+    if let Ok(secret) = std::env::var(SECRET_VARIABLE) {
+        properties.entry(klamm_oidc::CLIENT_SECRET.to_owned()).or_insert(secret);
+    }
+
+    let network = klamm_world::real::world().network;
+    let listener = probe(listen.ip(), listen.port())
+        .and_then(|()| network.listen_as(&listener_host(listen.ip()), listen));
+    let listener =
+        listener.with_context(|| format!("cannot listen on {listen} (--listen sets another address)"))?;
+    let own_url = url(listener.local_address()?);
+
     let options = Options {
         name: name.or(first).unwrap_or_default(),
         bootstrap,
-        properties: connection.properties()?,
+        properties,
         timeout: connection.timeout(),
         registry,
         connect,
@@ -93,6 +120,7 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<()> {
         manager: manager.unwrap_or_default(),
         allowed_hosts: allow_host,
         base_path: base_path.unwrap_or_default(),
+        public_url: public_url.unwrap_or_else(|| own_url.clone()),
         is_read_only: read_only,
     };
     let settings = Settings::new(klamm_world::real::world(), options).map_err(|reason| anyhow!(reason))?;
@@ -100,17 +128,12 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<()> {
     log.with_env_filter(klamm_audit::keep_in_filter("off")).init();
 
     let mut shutdown = Shutdown::listen()?;
-    let network = klamm_world::real::world().network;
-    let listener = probe(listen.ip(), listen.port())
-        .and_then(|()| network.listen_as(&listener_host(listen.ip()), listen));
-    let listener =
-        listener.with_context(|| format!("cannot listen on {listen} (--listen sets another address)"))?;
     if !listen.ip().is_loopback() && !settings.has_logins() {
         output::progress(format_args!(
             "the cluster has no authentication, so whoever reaches {listen} can use it"
         ));
     }
-    output::line(format_args!("{READY} {}{}", url(listener.local_address()?), settings.base_path()))?;
+    output::line(format_args!("{READY} {own_url}{}", settings.base_path()))?;
     tokio::select! {
         _ = shutdown.requested() => Ok(()),
         () = klamm_console::serve(listener, settings) => Ok(()),

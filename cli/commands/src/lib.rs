@@ -20,6 +20,7 @@ mod down;
 mod groups;
 mod input;
 mod local;
+mod login;
 mod migrate;
 mod optimisation;
 mod output;
@@ -91,6 +92,10 @@ enum Command {
     Quotas(quotas::Arguments),
     /// Save the address and credentials of each cluster under a name
     Profiles(profiles::Arguments),
+    /// Log in with your company account (single sign-on); the profile keeps and renews the token
+    Login(login::Arguments),
+    /// Delete and revoke the tokens of `klamm login`
+    Logout(login::Arguments),
     /// List, show, register, check, compare and import the schemas of records
     Schemas(schemas::Arguments),
     /// Send each line of standard input as a record
@@ -187,6 +192,8 @@ async fn run(command: Command) -> anyhow::Result<()> {
         Command::Acls(arguments) => acls::run(arguments).await,
         Command::Quotas(arguments) => quotas::run(arguments).await,
         Command::Profiles(arguments) => profiles::run(arguments),
+        Command::Login(arguments) => login::log_in(arguments).await,
+        Command::Logout(arguments) => login::log_out(arguments).await,
         Command::Completions { shell } => completions::print_script::<Arguments>(shell),
         Command::CompleteNames { words } => completions::print_names::<Arguments>(words).await,
     }

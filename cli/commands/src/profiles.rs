@@ -19,8 +19,17 @@ const EXTENSION: &str = ".properties";
 const BOOTSTRAP: &str = "bootstrap.servers";
 
 /// `klamm profiles show` prints the settings with these endings. Any other one can hold a secret.
-const PUBLIC: [&str; 8] =
-    [".servers", ".protocol", ".mechanism", ".location", ".type", ".class", "client.id", "config.providers"];
+const PUBLIC: [&str; 9] = [
+    ".servers",
+    ".protocol",
+    ".mechanism",
+    ".location",
+    ".type",
+    ".class",
+    ".scope",
+    "client.id",
+    "config.providers",
+];
 
 #[derive(Args)]
 pub struct Arguments {
@@ -93,6 +102,18 @@ pub fn file(name: &str) -> PathBuf {
     folder().join(format!("{name}{EXTENSION}"))
 }
 
+/// The tokens of `klamm login`.
+pub fn tokens_file(name: &str) -> PathBuf {
+    folder().join(format!("{name}.tokens"))
+}
+
+pub fn delete_tokens(name: &str) -> anyhow::Result<()> {
+    match fs::remove_file(tokens_file(name)) {
+        Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(()),
+        deleted => deleted.with_context(|| format!("cannot delete the tokens of the profile {name}")),
+    }
+}
+
 fn current_file() -> PathBuf {
     folder().join("current")
 }
@@ -159,6 +180,7 @@ pub fn run(arguments: Arguments) -> anyhow::Result<()> {
             if current().as_ref() == Some(&profile) {
                 set_current(None)?;
             }
+            delete_tokens(&profile)?;
             fs::remove_file(file(&profile))
                 .with_context(|| format!("cannot delete the profile {profile}"))?;
             output::done(format, format_args!("profile {profile} deleted"), &json!({"profile": profile}))

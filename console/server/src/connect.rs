@@ -51,15 +51,15 @@ pub async fn open(visit: &Visit, needed: Operation) -> Result<Vec<Worker>, Probl
     }
 
     let shows_details = may(Operation::Alter);
-    Ok(settings.connect.iter().map(|pool| worker(visit, pool, shows_details)).collect())
+    let credentials = visit.user.credentials().await?;
+    Ok(settings.connect.iter().map(|pool| worker(visit, pool, credentials.clone(), shows_details)).collect())
 }
 
-fn worker(visit: &Visit, pool: &Pool, shows_details: bool) -> Worker {
+fn worker(visit: &Visit, pool: &Pool, credentials: Option<Credentials>, shows_details: bool) -> Worker {
     let settings = visit.settings();
 
     // the password of a Kafka user does not travel in the clear to a service that may not need it
-    let login = visit.user.credentials.as_ref().filter(|_| pool.url.has_tls());
-    let credentials = login.map(|(name, password)| Credentials::Basic(format!("{name}:{password}")));
+    let credentials = credentials.filter(|_| pool.url.has_tls());
 
     let rules = Rules {
         tls: Some(settings.http_tls.clone()),

@@ -68,7 +68,8 @@ pub async fn answer(console: Arc<Console>, request: Request<Incoming>) -> Respon
 /// Moves the addresses in a redirection and in a page below the path of the proxy. `events` does it for streams.
 async fn below(base: &Base, response: Response) -> Response {
     let (mut parts, mut body) = response.into_parts();
-    let location = header(&parts.headers, "location").map(|target| format!("{}{target}", base.as_str()));
+    let location = header(&parts.headers, "location").filter(|target| target.starts_with('/'));
+    let location = location.map(|target| format!("{}{target}", base.as_str()));
     if let Some(location) = location.and_then(|location| HeaderValue::try_from(location).ok()) {
         parts.headers.insert(header::LOCATION, location);
     }
@@ -106,7 +107,10 @@ pub fn cookie_name(headers: &HeaderMap) -> String {
 }
 
 pub fn token(headers: &HeaderMap) -> Option<&str> {
-    let name = cookie_name(headers);
+    cookie(headers, &cookie_name(headers))
+}
+
+pub fn cookie<'a>(headers: &'a HeaderMap, name: &str) -> Option<&'a str> {
     let cookies = header(headers, "cookie")?.split(';').filter_map(|cookie| cookie.trim().split_once('='));
     cookies.filter(|(key, _)| *key == name).map(|(_, token)| token).next()
 }
@@ -149,7 +153,8 @@ async fn route(
     body: Body,
     trail: &mut Trail,
 ) -> Result<Response, Problem> {
-    let is_public = matches!(visit.path.as_str(), "/login" | "/logout") || visit.path.starts_with("/assets/");
+    let is_public = matches!(visit.path.as_str(), "/login" | "/login/start" | "/login/callback" | "/logout")
+        || visit.path.starts_with("/assets/");
     if !is_public && visit.settings().has_logins() && visit.user.name().is_none() {
         if purpose(&parts) == Purpose::Act {
             return Err(Problem::new(StatusCode::UNAUTHORIZED, "Your session has ended. Reload the page."));

@@ -160,7 +160,7 @@ fn navigation(visit: &Visit) -> Markup {
         div.context {
             @if !visit.may_change() { (ui::badge(ui::Tone::Plain, "Read-only")) }
             span.cluster { (Name(&visit.settings().name)) }
-            @if let Some(name) = visit.user.name() {
+            @if let Some(name) = visit.user.display_name() {
                 b { (Name(name)) }
                 form method="post" action="/logout" { button.small { "Log out" } }
             }

@@ -18,6 +18,7 @@ mod registry;
 mod rights;
 mod routes;
 mod settings;
+mod sso;
 mod ui;
 mod users;
 mod visit;

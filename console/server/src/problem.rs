@@ -109,6 +109,17 @@ impl Problem {
     }
 }
 
+impl From<klamm_oidc::Error> for Problem {
+    fn from(error: klamm_oidc::Error) -> Self {
+        use klamm_oidc::Error::{Ended, IdToken, Refused, Settings, State, Unreachable, Unusable};
+        let status = match error {
+            Settings(_) | Unreachable(_) | Unusable(_) => StatusCode::BAD_GATEWAY,
+            Refused(_) | State | IdToken(_) | Ended => StatusCode::UNAUTHORIZED,
+        };
+        Self::new(status, sentence(&error.to_string()))
+    }
+}
+
 impl From<Invalid> for Problem {
     fn from(invalid: Invalid) -> Self {
         Self::invalid(invalid.0)

@@ -2,7 +2,7 @@
 
 use crate::{problem::Problem, visit::Visit};
 use klamm_protocol::ErrorCode;
-use klamm_registry_client::{Credentials, Error, Http, Reply, Transport};
+use klamm_registry_client::{Error, Http, Reply, Transport};
 use klamm_sdk::Cluster;
 
 pub type Registry = klamm_registry_client::Registry<Way>;
@@ -37,8 +37,8 @@ pub fn open(visit: &Visit) -> Result<Registry, Problem> {
     let Some(shared) = &settings.registry else {
         return Ok(klamm_registry_client::Registry(Way::Kafka(visit.cluster().clone())));
     };
-    let login = visit.user.credentials.as_ref();
-    let credentials = login.map(|(name, password)| Credentials::Basic(format!("{name}:{password}")));
-    let http = shared.for_user(credentials.as_ref());
+    let user = &visit.user;
+    let http =
+        shared.for_user(user.basic_credentials().as_ref()).with_token_of(&settings.world, user.login());
     Ok(klamm_registry_client::Registry(Way::Http(Box::new(http))))
 }

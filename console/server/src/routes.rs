@@ -1,4 +1,4 @@
-//! All addresses of the console. A GET changes nothing.
+//! All addresses of the console. A GET changes nothing in the cluster.
 
 use crate::{
     connectors::{choice, edit},
@@ -19,6 +19,8 @@ pub fn all() -> Router {
         .route("/stream", get(overview::stream))
         .route("/assets/{name}", get(layout::asset))
         .route("/login", get(login::page).post(login::log_in))
+        .route("/login/start", get(login::start))
+        .route("/login/callback", get(login::callback))
         .route("/logout", post(login::log_out))
         .route("/brokers/{name}", get(settings::of_broker))
         .route("/flow", get(flow::page))

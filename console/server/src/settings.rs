@@ -1,10 +1,11 @@
 //! The settings of a console, checked once at its start.
 
-use crate::{layout, managed::Manager};
+use crate::{layout, managed::Manager, sso::SingleSignOn};
 use klamm_auth::client_tls;
 use klamm_client::Mechanism;
 use klamm_console_core::base::Base;
 use klamm_http::client::BaseUrl;
+use klamm_oidc::ISSUER_URL;
 use klamm_registry_client::Http;
 use klamm_types::{SecurityProtocol, Str};
 use klamm_world::World;
@@ -28,6 +29,8 @@ pub struct Options {
     pub allowed_hosts: Vec<String>,
     /// The path below which a proxy serves the console, or nothing.
     pub base_path: String,
+    /// The address at which people open the console. Only single sign-on needs it.
+    pub public_url: String,
     pub is_read_only: bool,
 }
 
@@ -44,6 +47,8 @@ pub struct Settings {
     pub(crate) client: klamm_client::Settings,
     /// Set if people must log in.
     pub(crate) mechanism: Option<Mechanism>,
+    /// Set if the mechanism is OAUTHBEARER.
+    pub(crate) sso: Option<SingleSignOn>,
     pub(crate) http_tls: rustls::ClientConfig,
     /// Without a login. It remembers for all users which server answers.
     pub(crate) registry: Option<Http>,
@@ -67,8 +72,9 @@ impl Settings {
             connect,
             optional_connect,
             manager,
-            allowed_hosts,
+            mut allowed_hosts,
             base_path,
+            public_url,
             is_read_only,
         } = options;
         let base = Base::parse(&base_path, layout::first_segments());
@@ -78,6 +84,16 @@ impl Settings {
             format!("security.protocol: {protocol} is not PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL")
         })?;
         let mechanism = protocol.has_sasl().then(|| mechanism(&properties)).transpose()?;
+        let sso = match mechanism {
+            Some(Mechanism::OAuthBearer) => Some(SingleSignOn::new(&world, &properties, &public_url, &base)?),
+            _ if properties.contains_key(ISSUER_URL) => {
+                return Err(format!(
+                    "{ISSUER_URL} needs a security.protocol with SASL, and sasl.mechanism=OAUTHBEARER"
+                ));
+            }
+            _ => None,
+        };
+        allowed_hosts.extend(sso.as_ref().and_then(|sso| sso.public_url.host_str()).map(str::to_owned));
         let disk = world.disk.as_ref();
         let tls = protocol.has_tls().then(|| client_tls::connector(&properties, disk)).transpose()?;
         let http_tls = client_tls::config(&http_properties(&properties, mechanism.is_some()), disk)?;
@@ -98,6 +114,7 @@ impl Settings {
             name,
             client,
             mechanism,
+            sso,
             http_tls,
             registry,
             registry_urls,
@@ -134,9 +151,9 @@ fn pools(expected: &[String], optional: &[String]) -> Result<Vec<Pool>, String> 
 fn mechanism(properties: &BTreeMap<String, String>) -> Result<Mechanism, String> {
     let name = properties.get("sasl.mechanism").map_or("GSSAPI", |name| name.trim());
     match Mechanism::from_name(name) {
-        Some(mechanism @ (Mechanism::Plain | Mechanism::Scram(_))) => Ok(mechanism),
+        Some(mechanism @ (Mechanism::Plain | Mechanism::Scram(_) | Mechanism::OAuthBearer)) => Ok(mechanism),
         _ => Err(format!(
-            "sasl.mechanism is {name}, but people log in to the console with PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512"
+            "sasl.mechanism is {name}, but people log in to the console with PLAIN, SCRAM or OAUTHBEARER"
         )),
     }
 }
@@ -183,6 +200,7 @@ mod tests {
             manager: Manager::Unknown,
             allowed_hosts: Vec::new(),
             base_path: String::new(),
+            public_url: String::new(),
             is_read_only: false,
         };
         Settings::new(klamm_world::real::world(), options)

@@ -4,10 +4,12 @@ use crate::{
     Settings,
     pages::overview::{History, Looks},
     problem::{Problem, soon},
+    sso::Session,
 };
 use base64::{Engine, prelude::BASE64_URL_SAFE_NO_PAD};
 use hyper::StatusCode;
 use klamm_client::{Login, Mechanism};
+use klamm_http::client::Credentials;
 use klamm_sdk::Cluster;
 use parking_lot::Mutex;
 use std::{
@@ -26,9 +28,19 @@ const LOGINS_OF_USER_MAX: usize = 20;
 /// password or a deleted user ends the login.
 const CHECK_AFTER: Duration = Duration::from_secs(60);
 
+pub enum Identity {
+    /// The cluster has no authentication, or the person has not logged in yet.
+    Anonymous,
+    Password {
+        mechanism: Mechanism,
+        name: String,
+        password: String,
+    },
+    SingleSignOn(Arc<Session>),
+}
+
 pub struct User {
-    /// The name and the password. `None` on a cluster without logins.
-    pub credentials: Option<(String, String)>,
+    identity: Identity,
     pub cluster: Cluster,
     pub history: tokio::sync::Mutex<History>,
     pub looks: Looks,
@@ -37,13 +49,17 @@ pub struct User {
 }
 
 impl User {
-    fn new(settings: &Settings, login: Option<(Mechanism, &str, &str)>) -> Arc<Self> {
-        let client = klamm_client::Settings {
-            login: login.map(|(mechanism, name, password)| Login::password(mechanism, name, password)),
-            ..settings.client.clone()
+    fn new(settings: &Settings, identity: Identity) -> Arc<Self> {
+        let login = match &identity {
+            Identity::Anonymous => None,
+            Identity::Password { mechanism, name, password } => {
+                Some(Login::password(*mechanism, name, password))
+            }
+            Identity::SingleSignOn(session) => Some(Login::bearer(session.clone())),
         };
+        let client = klamm_client::Settings { login, ..settings.client.clone() };
         Arc::new(Self {
-            credentials: login.map(|(_, name, password)| (name.to_owned(), password.to_owned())),
+            identity,
             cluster: Cluster::new(settings.world.clone(), client.clone()),
             history: Default::default(),
             looks: Default::default(),
@@ -52,8 +68,38 @@ impl User {
         })
     }
 
+    /// The name of the Kafka user.
     pub fn name(&self) -> Option<&str> {
-        self.credentials.as_ref().map(|(name, _)| name.as_str())
+        match &self.identity {
+            Identity::Anonymous => None,
+            Identity::Password { name, .. } => Some(name),
+            Identity::SingleSignOn(session) => Some(&session.user),
+        }
+    }
+
+    pub fn display_name(&self) -> Option<&str> {
+        self.session().map(|session| session.display_name.as_str()).or(self.name())
+    }
+
+    pub fn session(&self) -> Option<&Session> {
+        if let Identity::SingleSignOn(session) = &self.identity { Some(session) } else { None }
+    }
+
+    pub fn login(&self) -> Option<Login> {
+        self.client.login.clone()
+    }
+
+    pub fn basic_credentials(&self) -> Option<Credentials> {
+        let Identity::Password { name, password, .. } = &self.identity else { return None };
+        Some(Credentials::Basic(format!("{name}:{password}")))
+    }
+
+    /// Returns the password or the current token, for a REST API.
+    pub async fn credentials(&self) -> Result<Option<Credentials>, Problem> {
+        match self.session() {
+            Some(session) => Ok(Some(Credentials::Bearer(session.access_token().await?.expose().clone()))),
+            None => Ok(self.basic_credentials()),
+        }
     }
 
     /// Waits for the end of the login.
@@ -87,21 +133,19 @@ pub struct Users {
 
 impl Users {
     pub fn new(settings: &Settings) -> Self {
-        Self { anonymous: User::new(settings, None), by_token: Mutex::default() }
+        Self { anonymous: User::new(settings, Identity::Anonymous), by_token: Mutex::default() }
     }
 
     /// Returns the token of the new login.
-    pub async fn log_in(&self, settings: &Settings, name: &str, password: &str) -> Result<String, Problem> {
-        let mechanism =
-            settings.mechanism.ok_or_else(|| Problem::not_found("This cluster has no authentication."))?;
-        let user = User::new(settings, Some((mechanism, name, password)));
+    pub async fn log_in(&self, settings: &Settings, identity: Identity) -> Result<String, Problem> {
+        let user = User::new(settings, identity);
         user.check(settings).await?;
         let mut random = [0; 32];
         settings.world.entropy.fill(&mut random);
         let (token, now) = (BASE64_URL_SAFE_NO_PAD.encode(random), Instant::now());
         let mut all = self.by_token.lock();
         all.retain(|_, entry| entry.used.elapsed() < IDLE_MAX);
-        let own: Vec<_> = all.iter().filter(|(_, entry)| entry.user.name() == Some(name)).collect();
+        let own: Vec<_> = all.iter().filter(|(_, entry)| entry.user.name() == user.name()).collect();
         let oldest =
             own.iter().min_by_key(|(_, entry)| entry.used).filter(|_| own.len() >= LOGINS_OF_USER_MAX);
         if let Some(oldest) = oldest.map(|(token, _)| (*token).clone()) {
@@ -117,8 +161,12 @@ impl Users {
 
     pub async fn find(&self, settings: &Settings, token: &str) -> Option<Arc<User>> {
         let (user, is_due) = self.touch(token)?;
-        if is_due && soon(user.check(settings)).await.is_err_and(|why| why.status == StatusCode::UNAUTHORIZED)
-        {
+        let checked = match user.session() {
+            Some(session) => soon(session.access_token()).await.map(drop),
+            None if is_due => soon(user.check(settings)).await,
+            None => Ok(()),
+        };
+        if checked.is_err_and(|why| why.status == StatusCode::UNAUTHORIZED) {
             self.log_out(token);
             return None;
         }

@@ -1,19 +1,22 @@
 //! Options of all commands that connect to a cluster.
 
 mod overrides;
+mod stored_login;
+
+pub use stored_login::StoredLogin;
 
 use crate::profiles;
 use anyhow::{Context, anyhow};
 use clap::Args;
 use klamm_auth::ClientSettings;
-use klamm_client::{ClientError, Settings};
+use klamm_client::{ClientError, Login, Settings};
 use klamm_sdk::Cluster;
 use klamm_types::Str;
 use std::{
     collections::BTreeMap,
     io::ErrorKind,
     path::{Path, PathBuf},
-    sync::OnceLock,
+    sync::{Arc, OnceLock},
     time::Duration,
 };
 
@@ -137,11 +140,26 @@ impl Connection {
             parse_bootstrap(&self.bootstrap()?).map_err(|reason| anyhow!("{origin}: {reason}"))?;
         let properties = self.properties()?;
         let ClientSettings { tls, login } = match self.command_config() {
+            _ if properties.contains_key(klamm_oidc::ISSUER_URL) => self.single_sign_on(&properties)?,
             Some(file) => settings_of(file, &properties)?,
             None => settings_of(Path::new("-X"), &properties)?,
         };
         let client_id = Str::from(properties.get("client.id").map_or("klamm", |id| id.trim()));
         Ok(Settings { bootstrap, tls, login, client_id, timeout: self.timeout() })
+    }
+
+    fn single_sign_on(&self, properties: &Properties) -> anyhow::Result<ClientSettings> {
+        let remedy =
+            "single sign-on needs a profile; `klamm profiles add NAME --command-config FILE` saves one";
+        let login = StoredLogin::new(self.source().profile.as_deref().context(remedy)?, properties)?;
+
+        let disk = klamm_world::real::world().disk;
+        let tls =
+            login.has_tls.then(|| klamm_auth::client_tls::connector(properties, disk.as_ref())).transpose();
+        Ok(ClientSettings {
+            tls: tls.map_err(|reason| anyhow!(reason))?,
+            login: Some(Login::bearer(Arc::new(login))),
+        })
     }
 
     pub fn cluster(&self) -> anyhow::Result<Cluster> {

@@ -52,7 +52,8 @@ impl Address {
     pub fn open(&self, connection: &Connection) -> anyhow::Result<Registry> {
         let properties = connection.properties()?;
         match self.registry.as_ref().or(properties.get("schema.registry.url")) {
-            Some(url) => over_http(url, &properties, connection.timeout()),
+            // Kafka's settings may be incomplete in a file that is used only for the registry.
+            Some(url) => over_http(url, &properties, connection.settings().ok(), connection.timeout()),
             None => over_kafka(connection),
         }
     }
@@ -78,9 +79,11 @@ fn over_kafka(connection: &Connection) -> anyhow::Result<Registry> {
 }
 
 /// `properties` are those of Confluent's serializers. Without TLS settings of its own, the registry has Kafka's.
+/// Without credentials it gets the OAuth token of `kafka`, unless only Kafka's connections are encrypted.
 pub fn over_http(
     url: &str,
     properties: &BTreeMap<String, String>,
+    kafka: Option<klamm_client::Settings>,
     timeout: Duration,
 ) -> anyhow::Result<Registry> {
     let own = properties
@@ -99,10 +102,10 @@ pub fn over_http(
     let secret = |name: &str| settings.get(name).map(|value| value.trim().to_owned());
     let credentials = secret("bearer.auth.token").map(Credentials::Bearer);
     let credentials = credentials.or_else(|| secret("basic.auth.user.info").map(Credentials::Basic));
-    Ok(klamm_registry_client::Registry(Way::Http(Box::new(Http::new(
-        url,
-        tls,
-        credentials.as_ref(),
-        timeout,
-    )?))))
+    let http = Http::new(url, tls, credentials.as_ref(), timeout)?;
+
+    let login = klamm_auth::registry_login::parse(&settings).map_err(|reason| anyhow!(reason))?;
+    let login = login.or_else(|| kafka.filter(|kafka| http.has_tls() || kafka.tls.is_none())?.login);
+    let http = http.with_token_of(&klamm_world::real::world(), login);
+    Ok(klamm_registry_client::Registry(Way::Http(Box::new(http))))
 }

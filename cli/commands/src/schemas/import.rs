@@ -56,7 +56,8 @@ pub async fn run(
         .transpose()?
         .unwrap_or_default();
     let source =
-        read(&mut access::over_http(&arguments.url, &properties, timeout)?, &arguments.settings_of).await;
+        read(&mut access::over_http(&arguments.url, &properties, None, timeout)?, &arguments.settings_of)
+            .await;
     let source = source.context("cannot read the other registry")?;
     let present = read(target, &arguments.settings_of).await?;
     check_conflicts(&source, &present)?;

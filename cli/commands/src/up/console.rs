@@ -2,6 +2,7 @@
 
 use super::{addresses::Addresses, managed, security::Security};
 use crate::{
+    connection::{Properties, read_unresolved},
     console::READY,
     local::{
         Companion, Folder, pause,
@@ -11,6 +12,8 @@ use crate::{
     output,
 };
 use clap::Args;
+use klamm_oidc::CLIENT_SECRET;
+use klamm_plan::console::SECRET_VARIABLE;
 use klamm_world::real::platform::NULL_DEVICE;
 use serde::{Deserialize, Serialize};
 use std::{
@@ -53,6 +56,8 @@ pub struct Targets<'a> {
     pub base_path: &'a str,
     /// `spec.console.readOnly` of the Cluster.
     pub is_read_only: bool,
+    /// The client settings for `spec.console.oidc`, or none.
+    pub sso: Properties,
 }
 
 /// Starts the console, unless it runs with these targets, and returns its URL.
@@ -68,7 +73,11 @@ pub async fn start(
         stop_companions(folder, Some(COMPANION))?;
         return Ok(None);
     }
-    let Route { bootstrap, settings } = route(folder, addresses, &targets)?;
+    let Route { bootstrap, mut settings } = route(folder, addresses, &targets)?;
+    let has_sso = !targets.sso.is_empty();
+    if has_sso {
+        settings = write_sso_settings(folder, &settings, &targets.sso)?;
+    }
     // Each option is given, because the variables and the profile of this shell may name another cluster.
     let arguments = [
         "console".to_owned(),
@@ -86,8 +95,8 @@ pub async fn start(
     ];
     let arguments = arguments.into_iter().chain(targets.is_read_only.then(|| "--read-only".to_owned()));
     let arguments = arguments.chain(targets.connect.is_none().then(|| "--optional-connect".to_owned()));
-    let mut command = Companion::command(arguments)?;
     let url = format!("http://{}{}", addresses.advertised(port), targets.base_path);
+    let mut command = Companion::command(arguments.chain(has_sso.then(|| format!("--public-url={url}"))))?;
     if Companion::find(&folder.path, COMPANION).is_some_and(|console| console.has_arguments_of(&command)) {
         return Ok(Some(url));
     }
@@ -114,6 +123,28 @@ pub async fn start(
         tokio::time::sleep(pause(began)).await;
     }
     Ok(Some(url))
+}
+
+/// Returns a file with the connection of `base` and with `sso`. A console that has other settings is stopped.
+fn write_sso_settings(folder: &Folder, base: &Path, sso: &Properties) -> anyhow::Result<PathBuf> {
+    let file = folder.path.join("console-sso.properties");
+    let former = if file.exists() { read_unresolved(&file)? } else { Properties::new() };
+
+    let mut settings = read_unresolved(base)?;
+    settings.retain(|name, _| name == "security.protocol" || name.starts_with("ssl.truststore."));
+    settings.extend(sso.clone());
+
+    // A later call may lack the variable.
+    let is_same_client = sso.iter().all(|(name, value)| former.get(name) == Some(value));
+    let secret =
+        std::env::var(SECRET_VARIABLE).ok().or(former.get(CLIENT_SECRET).filter(|_| is_same_client).cloned());
+    settings.extend(secret.map(|secret| (CLIENT_SECRET.to_owned(), secret)));
+
+    if settings != former {
+        stop_companions(folder, Some(COMPANION))?;
+        write_secret(&file, &klamm_plan::connect::properties(&settings))?;
+    }
+    Ok(file)
 }
 
 struct Route {

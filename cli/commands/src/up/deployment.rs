@@ -112,6 +112,7 @@ impl Deployment {
                 .as_ref()
                 .and_then(|console| console.base_path.as_deref())
                 .unwrap_or_default(),
+            sso: klamm_plan::console::sso_settings(spec),
             is_read_only: spec.console.as_ref().is_some_and(|console| console.read_only == Some(true)),
         };
         let console = console::start(&options.console, &self.folder, &self.access.addresses, targets).await?;

@@ -259,6 +259,17 @@ fn fields_for_kubernetes(spec: &ClusterSpec) -> impl Iterator<Item = String> {
             spec.log_level.is_some(),
             "spec.logLevel has no effect here; the variable KLAMM_LOG takes its place",
         ),
+        (
+            spec.connect.as_ref().is_some_and(|connect| connect.oauth.is_some()),
+            "spec.connect.oauth has no effect here; the worker logs in as admin",
+        ),
+        (
+            spec.console
+                .as_ref()
+                .and_then(|console| console.oidc.as_ref()?.client_secret_ref.as_ref())
+                .is_some(),
+            "clientSecretRef of the console has no effect here; the variable KLAMM_OIDC_CLIENT_SECRET takes its place",
+        ),
         (spec.mtls_principal.is_some(), "spec.mtlsPrincipal has no effect here"),
         (spec.network_policy.is_some() || has_peers, "NetworkPolicies and their peers have no effect here"),
         (has_names, "tls.alternativeNames has no effect here"),
@@ -267,13 +278,15 @@ fn fields_for_kubernetes(spec: &ClusterSpec) -> impl Iterator<Item = String> {
     notes.into_iter().filter(|(applies, _)| *applies).map(|(_, note)| note.to_owned())
 }
 
-/// Removes the fields that `--secure` fulfils, and returns true if there were any. Others stay, and are refused.
+/// Removes the fields that `--secure` fulfils, and returns true if there were any. OAuth stays for
+/// [`super::oauth`]. Others stay, and are refused.
 fn take_security(cluster: &mut Cluster) -> bool {
-    use AuthenticationType::{Mtls, Plain, ScramSha256, ScramSha512};
+    use AuthenticationType::{Mtls, Oauth, Plain, ScramSha256, ScramSha512};
     let spec = &mut cluster.spec;
     let mut is_secure =
         spec.authorization.take_if(|one| one.enabled == Some(true) && one.super_users.is_none()).is_some();
     for listener in spec.listeners.iter_mut().flatten() {
+        is_secure |= listener.authentication.as_ref().is_some_and(|one| one.kind == Oauth);
         // These need their TLS to be valid, and are then refused for their own reason.
         let is_local = listener.gateway_ref.is_none()
             && listener.authentication.as_ref().is_none_or(|one| one.kind != Mtls);
@@ -367,6 +380,7 @@ mod tests {
         check("autoscaling", false, 4);
         check("secure", true, 3);
         check("console", true, 2);
+        check("single-sign-on", true, 4);
     }
 
     #[test]

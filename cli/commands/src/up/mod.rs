@@ -17,6 +17,7 @@ pub(crate) mod features;
 mod growth;
 mod managed;
 mod manifest;
+mod oauth;
 mod options;
 mod overrides;
 mod ports;

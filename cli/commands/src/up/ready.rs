@@ -48,10 +48,11 @@ pub fn message(
         true => format!("  {klamm} topics create {topic} --if-not-exists{bootstrap}\n"),
         false => String::new(),
     };
+    let has_sso = manifest.cluster.spec.console.as_ref().is_some_and(|console| console.oidc.is_some());
     let commands = match security {
         Some(security) => {
             secure_commands(&klamm, &all, &bootstrap, &topic, &create, &security.client_settings)
-                + &logins(&all, &topic, security)
+                + &logins(&all, &topic, security, has_sso)
         }
         None => create + &commands(&klamm, &all, &bootstrap, &topic),
     };
@@ -107,7 +108,8 @@ fn secure_commands(
 
 /// The login of the admin for the console and librdkafka. It names the file of the password, since output gets logged.
 /// The mechanism is PLAIN, because librdkafka before 2.6.1 cannot log in with SCRAM.
-fn logins(addresses: &str, topic: &str, security: &Security) -> String {
+fn logins(addresses: &str, topic: &str, security: &Security, has_sso: bool) -> String {
+    let console = if has_sso { "the console with single sign-on, and to" } else { "the console and" };
     let password = shell_word(&security.admin_password_file);
     let certificate = shell_word(&security.certificate);
     let password_text = serde_json::Value::from(security.admin_password_file.to_string_lossy());
@@ -123,7 +125,7 @@ The settings for Python's confluent-kafka:
    "sasl.username": "admin", "sasl.password": open({password_text}).read(),
    "ssl.ca.location": {certificate_text}}}
 
-Log in to the console and the schema registry as admin, with the password in {password}
+Log in to {console} the schema registry as admin, with the password in {password}
 "#
     )
 }

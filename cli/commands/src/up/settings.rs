@@ -56,16 +56,17 @@ pub fn check_local(cluster: &ValidatedCluster) -> anyhow::Result<()> {
         ensure!(
             listener.has_default_address()
                 && !listener.tls
-                && listener.authentication == AuthenticationType::None,
-            "spec.listeners[{}]: type, advertised, tls.certificateRef and authentication without a password \
+                && matches!(listener.authentication, AuthenticationType::None | AuthenticationType::Oauth),
+            "spec.listeners[{}]: type, advertised, tls.certificateRef and the authentication mtls or gssapi \
              need Kubernetes; {REMEDY}",
             listener.name
         );
     }
 
+    let has_oauth = cluster.listeners.iter().any(|one| one.authentication == AuthenticationType::Oauth);
     let authorization = cluster.accepted.spec.authorization.as_ref();
     ensure!(
-        authorization.is_none_or(|one| one.enabled != Some(true)),
+        has_oauth || authorization.is_none_or(|one| one.enabled != Some(true)),
         "spec.authorization.superUsers needs Kubernetes; {REMEDY}"
     );
     Ok(())
@@ -109,7 +110,8 @@ pub fn broker_settings(
     let (clients, brokers) = match &access.security {
         Some(security) => {
             let names = endpoints.iter().map(|endpoint| endpoint.name.as_str());
-            security.configure(&mut settings, names);
+            security.configure(&mut settings, names.clone());
+            super::oauth::configure(cluster, &mut settings, names.chain(["BROKERS"]));
             (Security::CLIENTS, Security::BROKERS)
         }
         None => ("PLAINTEXT", "PLAINTEXT"),
