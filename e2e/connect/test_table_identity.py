@@ -10,11 +10,17 @@ from pathlib import Path
 import pytest
 from confluent_kafka import TopicPartition
 from harness import Cluster, Worker, eventually, http, klamm
+from sink_helpers import losses
 from table_readers import READERS, columns, duckdb_delta, local, sink, wait_for
 
 
 def produce(cluster, topic, ids, **more):
     cluster.produce(topic, [{"key": str(n), "value": json.dumps({"id": n} | more)} for n in ids])
+
+
+def wait_for_fork(worker, connector):
+    [notice] = eventually("the restore is reported", lambda: losses(worker, connector["name"], "notices"))
+    assert "changes that the topic has lost" in notice["problem"]
 
 
 def configure(worker, connector):
@@ -109,8 +115,8 @@ def test_a_restored_topic_doubles_no_row(tmp_path):
     klamm("topics", "restore", "orders", "--time", time, "-b", cluster.bootstrap)
     produce(cluster, "orders", range(100, 150))
     for connector in sinks:
-        notices = ["offsets that the table has and the topic has lost: 10"]
-        check_ids(worker, connector, [*range(40), *range(100, 150)], badRecords=1, notices=notices)
+        check_ids(worker, connector, [*range(40), *range(100, 150)], badRecords=1, notices=[])
+        wait_for_fork(worker, connector)
 
 
 @pytest.mark.long
@@ -175,7 +181,7 @@ def test_a_restored_table_keeps_the_keys_whose_records_have_expired(tmp_path):
     new = [sink("users", tmp_path / "new" / name, name, table_restore_url=tmp_path / "old" / name) for name in formats]
     second = Worker(tmp_path / "second", restored, new).start()
     for connector in new:
-        wait_for(second, connector, notices=["offsets that the table has and the topic has lost: 3"])
+        wait_for_fork(second, connector)
     produce(restored, "users", [5], step=2)
     for name, connector in zip(formats, new, strict=True):
         location = wait_for(second, connector, rows=6)["location"]

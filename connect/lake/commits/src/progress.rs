@@ -111,8 +111,8 @@ impl Progress {
         };
     }
 
-    /// The invariant of each commit: no offset goes back without a notice or a replay, and no owner changes without a
-    /// claim.
+    /// The invariant of each commit: no offset goes back uncounted or without a replay, and no owner changes
+    /// without a claim.
     #[must_use]
     pub fn continues(&self, base: &Self) -> bool {
         let goes_on = |(partition, offset)| self.offsets.get(partition) >= Some(offset);
@@ -129,7 +129,6 @@ impl Progress {
     pub fn notices(&self) -> Vec<String> {
         let notices = [
             (self.missed, "offsets that retention deleted before the table had them"),
-            (self.rewound, "offsets that the table has and the topic has lost"),
             (self.recreated, "earlier topics of this name, whose rows remain"),
             (self.foreign, "changes by other applications"),
         ];

@@ -66,6 +66,16 @@ impl Evolution {
         self.remarks.save_news().await.map_err(|error| Failure::Restart(error.to_string()))
     }
 
+    /// For the forks that the worker cannot see in the table's offsets. It reports the others under the same subject.
+    pub fn report_fork(&self) {
+        self.remarks.record_drift(
+            &self.topic,
+            "fork",
+            format!("{} was restored, so {} has changes that the topic has lost", self.topic, self.table),
+            "For a copy of a database table, run `klamm connect resync SOURCE TABLE`. Otherwise keep or delete them.",
+        );
+    }
+
     pub fn report_imprecise_truncate(&self) {
         self.remarks.record_drift(
             &self.topic,

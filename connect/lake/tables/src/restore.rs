@@ -102,6 +102,10 @@ impl Restore {
             }
         }
         let progress = self.first_progress(main.state());
+        if progress.rewound > theirs.rewound {
+            table.evolution.report_fork();
+            table.evolution.save_remarks().await?;
+        }
         self.copy(&*main, table, progress).await
     }
 

@@ -392,6 +392,9 @@ impl SinkTask for TableTask {
             starts.iter().any(|((_, partition), start)| next.offsets[partition] != start.at.offset);
         let jumps = |progress: &Progress| (progress.missed, progress.rewound, progress.recreated);
         let has_jumped = jumps(&next) != jumps(&writer.progress);
+        if next.rewound > writer.progress.rewound && starts.values().all(|start| start.gap.is_none()) {
+            writer.table.evolution.report_fork();
+        }
         writer.progress = next;
         self.has_news = true;
 

@@ -4,9 +4,12 @@
 //! The connector had `table.bucket.url=/mnt`, `table.partition.by=region` and the mode below. The topic `t` got the
 //! first [`RECORDS`] records of [`key`] and [`value`] in several steps. So each table has bad records and a column that
 //! has become a double. Iceberg also has a merge and position deletes, and Delta a checkpoint.
+//!
+//! The tables of changes have three rows with `id`, `region` and `qty`, and a notice about the added column `rank`.
 
 use super::*;
 use arrow_array::types::Float64Type;
+use serde_json::json;
 use std::{fs, path::Path};
 
 const RECORDS: i64 = 34;
@@ -79,4 +82,23 @@ async fn stored_tables_are_continued() {
 async fn the_key_index_is_rebuilt_from_a_stored_table() {
     check("Iceberg", "upsert", 3).await;
     check("Delta", "upsert", 3).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_stored_table_of_changes_follows_the_ids_of_an_upgraded_source() {
+    for format in ["Iceberg", "Delta"] {
+        let config = config(&load(&format!("{format}-changes"), 3), format, "changes");
+        let mut writer = changes::open(&config).await;
+        assert!(stated::complaints(&writer).contains("`rank` is null"));
+
+        let mut source = stated::Source::new(&["id", "region", "qty", "rank"]);
+        source.alter(|columns| columns[0].name = "no".to_owned());
+        source.alter(|columns| columns[2].name = "quantity".to_owned());
+        source.event("u", &[json!(1), json!("north"), json!(7), json!(1)]).apply(&mut writer, 0).await;
+
+        assert!(writer.clear_notices());
+        writer.commit().await.unwrap();
+        assert_eq!(stated::read(&writer, &["no", "quantity"]).await, ["[0,0]", "[1,7]", "[2,2]"]);
+        assert_eq!(stated::complaints(&changes::open(&config).await), "");
+    }
 }

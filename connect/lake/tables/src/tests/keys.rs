@@ -40,8 +40,11 @@ pub async fn apply_change(
     change: &Change<'_>,
 ) -> Result<()> {
     let envelope = Envelope { partition, offset: number, timestamp_ms: Some(number), ..Envelope::default() };
+    apply_record(writer, &envelope, change).await
+}
 
-    while let Some(need) = writer.push(&envelope, Ok(Content::Change(change)), None)? {
+pub async fn apply_record(writer: &mut Writer, envelope: &Envelope<'_>, change: &Change<'_>) -> Result<()> {
+    while let Some(need) = writer.push(envelope, Ok(Content::Change(change)), None)? {
         match need {
             Need::Aliases => writer.follow_keys().await?,
             _ => writer.commit().await?,

@@ -2,6 +2,7 @@
 
 mod changes;
 mod columns;
+mod copies;
 mod engines;
 mod evolution;
 mod faults;
@@ -17,6 +18,7 @@ mod receipts;
 mod restore;
 mod shapes;
 mod sizes;
+mod stated;
 mod upkeep;
 
 use crate::{

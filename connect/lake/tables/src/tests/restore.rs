@@ -60,7 +60,7 @@ async fn a_key_stays_whose_record_is_lost_and_that_the_source_has_changed() {
             push(&mut writer, &envelope, Some(br#"{"n":1}"#)).await.unwrap();
         }
         writer.commit().await.unwrap();
-        writer.progress.notices()
+        writer.progress.rewound
     };
 
     for format in ["Iceberg", "Delta"] {
@@ -83,7 +83,8 @@ async fn a_key_stays_whose_record_is_lost_and_that_the_source_has_changed() {
         let bounds = [(0, Bounds { start: 2, end: 4 })].into();
         Restore::default().run(&new, &mut table, "id", &bounds).await.unwrap();
 
-        assert_eq!(write(&new, 4).await, ["offsets that the table has and the topic has lost: 2"]);
+        assert_eq!(write(&new, 4).await, 2);
+        assert_eq!(new.evolution.remarks.read().damage.incidents.len(), 1);
         assert_eq!(stored_offsets(&new, "t").await, [0, 2, 3, 4], "{format}");
         std::fs::remove_dir_all(folder).unwrap();
     }
