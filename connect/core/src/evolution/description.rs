@@ -25,6 +25,8 @@ pub struct ColumnDescription {
     pub id: u32,
     pub name: String,
     pub kind: Option<ColumnType>,
+    /// Its type in the words of the database, for changes that `kind` does not show.
+    pub type_name: String,
     pub is_key: bool,
     /// In any spelling that stays the same for the same value.
     pub default: Option<String>,
@@ -46,7 +48,7 @@ pub enum ColumnChange {
     /// It was added with values that no schema declares.
     Filled,
     Converted,
-    /// It has joined or left the key.
+    /// It has joined or left the key of a table that had one and still has one.
     Rekeyed,
     Renamed {
         from: String,
@@ -97,6 +99,11 @@ impl TableDescription {
         Self { lineage: self.lineage, version, columns, retired }
     }
 
+    /// For a source that learns of an earlier state of the table after this one.
+    pub fn stay_after(&mut self, earlier: &Self) {
+        self.version = self.version.max(earlier.version + 1);
+    }
+
     #[must_use]
     pub fn column(&self, id: u32) -> Option<&ColumnDescription> {
         self.columns.iter().find(|column| column.id == id)
@@ -106,6 +113,7 @@ impl TableDescription {
     #[must_use]
     pub fn compare(&self, new: &Self) -> Vec<(String, ColumnChange)> {
         let used_names = self.used_names();
+        let has_keys = [self, new].iter().all(|table| table.columns.iter().any(|column| column.is_key));
         let mut found = Vec::new();
 
         for column in &new.columns {
@@ -117,13 +125,14 @@ impl TableDescription {
             let former = before.filter(|before| before.name != column.name);
             let renamed = former.map(|former| ColumnChange::Renamed { from: former.name.clone() });
             let was_key = before.is_some_and(|before| before.is_key);
-            let rekeyed = (was_key != column.is_key).then_some(ColumnChange::Rekeyed);
+            let rekeyed = (has_keys && was_key != column.is_key).then_some(ColumnChange::Rekeyed);
 
             let changes = [replaced.or_else(|| column.compare_values(before)), renamed, rekeyed];
             found.extend(changes.into_iter().flatten().map(|change| (column.name.clone(), change)));
         }
 
-        let dropped_keys = self.columns.iter().filter(|old| old.is_key && new.column(old.id).is_none());
+        let dropped_keys =
+            self.columns.iter().filter(|old| has_keys && old.is_key && new.column(old.id).is_none());
         found.extend(dropped_keys.map(|old| (old.name.clone(), ColumnChange::Rekeyed)));
         found
     }
@@ -139,7 +148,12 @@ impl TableDescription {
             Some((column.name.clone(), (id, initial)))
         });
 
-        Stamp { lineage: self.lineage, version: self.version, altered: altered.collect() }
+        Stamp {
+            writer: String::new(),
+            lineage: self.lineage,
+            version: self.version,
+            altered: altered.collect(),
+        }
     }
 
     fn used_names(&self) -> BTreeSet<String> {

@@ -22,6 +22,7 @@ pub use history::{Alteration, Arrival, History, Moment, Role, Target, Transition
 pub use position::LogPosition;
 pub use stamp::{
     COLUMNS_HEADER, ColumnId, Stamp, UNCHANGED_HEADER, header_text, unchanged_fields, unchanged_header,
+    writer_of,
 };
 pub use types::{ALLOW_ROUNDING, ColumnType};
 pub use unavailable::{UNAVAILABLE_TEXTS, is_unavailable};

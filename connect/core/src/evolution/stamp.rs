@@ -25,6 +25,8 @@ pub enum ColumnId {
 /// The part of a [`TableDescription`](super::TableDescription) that each record carries.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Stamp {
+    /// See [`writer_of`].
+    pub writer: String,
     /// Ids and versions compare only within it. A source that has lost its description begins a higher one.
     pub(super) lineage: u64,
     pub(super) version: u64,
@@ -37,6 +39,7 @@ impl Stamp {
     #[must_use]
     pub fn parse(text: &str) -> Option<Self> {
         let mut parts = text.strip_prefix(FORMAT)?.split(';');
+        let writer = parts.next()?.to_owned();
         let lineage = u64::from_str_radix(parts.next()?, 16).ok()?;
         let version = u64::from_str_radix(parts.next()?, 16).ok()?;
 
@@ -53,7 +56,7 @@ impl Stamp {
             };
             Some((unescape(name)?, (ColumnId::Added(number.parse().ok()?), Some(initial))))
         });
-        Some(Self { lineage, version, altered: altered.collect::<Option<_>>()? })
+        Some(Self { writer, lineage, version, altered: altered.collect::<Option<_>>()? })
     }
 
     #[must_use]
@@ -65,8 +68,8 @@ impl Stamp {
             (ColumnId::Added(number), _) => format!("{}+u{number}", escape(name)),
         });
 
-        let numbers = [self.lineage, self.version].map(|number| format!("{number:x}"));
-        header(COLUMNS_HEADER, numbers.into_iter().chain(altered))
+        let start = format!("{};{:x};{:x}", self.writer, self.lineage, self.version);
+        header(COLUMNS_HEADER, std::iter::once(start).chain(altered))
     }
 
     /// Spells all names as the fields of a source, or the columns of a sink, are spelled.
@@ -76,7 +79,7 @@ impl Stamp {
             let id = if let ColumnId::First(first) = id { ColumnId::First(spell(first)) } else { id.clone() };
             (spell(name), (id, *initial))
         });
-        Self { altered: altered.collect(), ..*self }
+        Self { altered: altered.collect(), ..self.clone() }
     }
 
     /// For a column that the records do not have.
@@ -87,6 +90,15 @@ impl Stamp {
     pub(super) fn id(&self, field: &str) -> ColumnId {
         self.altered.get(field).map_or_else(|| ColumnId::First(field.to_owned()), |(id, _)| id.clone())
     }
+}
+
+/// Takes the value of [`COLUMNS_HEADER`]. Returns the token of the connector and the table that have written the
+/// record. Unlike the lineage, it outlasts a recreated table and a lost position.
+#[must_use]
+pub fn writer_of(header: &[u8]) -> Option<String> {
+    // A header converter may have wrapped the text.
+    let (_, rest) = std::str::from_utf8(header).ok()?.split_once(FORMAT)?;
+    rest.split(';').next().filter(|writer| !writer.is_empty()).map(str::to_owned)
 }
 
 /// Says that these fields are null only because an update has not changed them.

@@ -198,7 +198,7 @@ impl History {
             ColumnId::First(first) => unclaimed(first)
                 .filter(|at| presence(at) == Presence::Present)
                 .or_else(|| unclaimed(&field.identity.name))
-                .or_else(|| unclaimed(first))
+                .or_else(|| find(&|entry| entry.stated.id.is_none() && entry.identity.has_name(first)))
                 .or_else(|| field.identity.aliases.iter().find_map(|alias| unclaimed(alias))),
             ColumnId::Added(_) => {
                 unclaimed(&field.identity.name).filter(|at| !matches!(presence(at), Presence::Dropped { .. }))
