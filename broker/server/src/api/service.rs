@@ -9,9 +9,10 @@ use super::{
 };
 use crate::state::Broker;
 use klamm_auth::session::Session;
-use klamm_net::{Answer, Peer, PendingAnswer, Reservation, Service};
+use klamm_net::{Answer, Peer, PendingAnswer, Reservation, Service, ShutdownSignal};
 use klamm_partition::trace::FirstByte;
 use klamm_protocol::{ApiKey, RequestFrame};
+use klamm_security::acl::Operation;
 use klamm_types::{Bytes, Mono, Str};
 use klamm_world::BoxFuture;
 use std::{sync::Arc, time::Duration};
@@ -137,7 +138,30 @@ fn start_throttled(call: Call, frame: &RequestFrame, reservation: Reservation) -
     throttling.measure(broker, dispatch(call, frame, reservation))
 }
 
+/// The deletion of the nodes' user must not stop a cluster, which then could not create it again. Clients often share
+/// the nodes' listener, so the client id tells them apart. Whoever has `ClusterAction` could pose as a node anyway.
+fn is_between_nodes(call: &Call) -> bool {
+    let has_node_id_after = |prefix: &str| {
+        call.client_id
+            .strip_prefix(prefix)
+            .is_some_and(|rest| rest.starts_with(|first: char| first.is_ascii_digit()))
+    };
+    let looks_like_node = match call.scope {
+        // The last two are Kafka's, during a migration.
+        Scope::Controller => ["broker-", "raft-client-", ""].into_iter().any(has_node_id_after),
+        Scope::Broker => {
+            has_node_id_after("broker-")
+                && call.peer.listener.eq_ignore_ascii_case(&call.broker.node.peers.inter_broker_listener())
+        }
+    };
+    looks_like_node && call.may_on_cluster(Operation::ClusterAction)
+}
+
 impl Service for ClientService {
+    fn revocation(&self) -> Option<ShutdownSignal> {
+        self.session.revocation()
+    }
+
     fn is_authenticated(&self) -> bool {
         self.session.is_authenticated()
     }
@@ -173,6 +197,7 @@ impl Service for ClientService {
         if call.key != ApiKey::ApiVersions && !self.session.permits_requests(call.arrived) {
             return close(format!("{} needs an authenticated client", call.key.name()));
         }
+        self.session.exempt_from_revocation(|| is_between_nodes(&call));
         let reservation = match memory::keep(&call, &frame, reservation) {
             Ok(kept) => kept,
             Err(reason) => return close(reason),

@@ -6,6 +6,7 @@ pub mod compacted_ends;
 pub mod compaction;
 mod log_moves;
 pub mod peer_clocks;
+pub mod revocation;
 
 use crate::{membership::directory_reports, mutants, state::Broker};
 use klamm_broker_controller::Decision;
@@ -60,6 +61,8 @@ pub fn start(broker: &Arc<Broker>, shutdown: &ShutdownSignal) {
     if TokenRules::of(&broker.node.settings).is_ok() {
         let interval = millis(keys::DELEGATION_TOKEN_EXPIRY_CHECK_INTERVAL_MS);
         every(broker, shutdown, "delegation tokens", interval, expire_tokens);
+        let removal = revocation::remove_tokens_of_deleted_users(Arc::clone(broker));
+        shutdown.spawn(&broker.node.world, "deleted users", removal);
     }
 }
 

@@ -360,6 +360,7 @@ pub(crate) fn serve_listeners(broker: &Arc<Broker>, listeners: Vec<BoundListener
         let scope = if listener.controller { Scope::Controller } else { Scope::Broker };
         let members = members.clone().filter(|_| listener.for_members);
         let authentication = listener.authentication;
+        background::revocation::watch_sessions(broker, &authentication, &listener.context.shutdown);
         let (shared, world) = (Arc::clone(broker), broker.node.world.clone());
         let (socket, first_bytes) = FirstBytes::watch(listener.socket, &broker.node.tracer, &world.clock);
         let service = move |peer: klamm_net::Peer| -> Box<dyn Service> {

@@ -77,6 +77,11 @@ pub trait Service: Send {
         false
     }
 
+    /// A signal that closes the connection at once, without the answers to requests that still wait.
+    fn revocation(&self) -> Option<crate::ShutdownSignal> {
+        None
+    }
+
     /// Returns false until the client has logged in. Until then the limits of [`crate::LoginLimits`] apply.
     fn is_authenticated(&self) -> bool {
         true
@@ -95,6 +100,7 @@ pub(crate) async fn run(
     let peer = connection.peer;
     let pipeline = Pipeline::new(limits.unanswered_max);
     let is_authenticated = AtomicBool::new(service.is_authenticated());
+    let revocation = service.revocation();
     let reading = async {
         let mut frames = FrameReader::new(connection.stream, limits.frame_bytes_max);
         let mut idle = IdleWait::new(&*world.clock, limits.idle_max, &context.shutdown);
@@ -144,7 +150,12 @@ pub(crate) async fn run(
             return debug!(%peer, "a client has not authenticated in time");
         }
     }
-    running.await;
+    match revocation {
+        Some(revoked) => {
+            futures::future::select(pin!(revoked.wait()), running).await;
+        }
+        None => running.await,
+    }
 }
 
 /// Returns the next frame, or `None` if the connection was idle for too long or the listener shuts down. Waits while the client must pause.

@@ -2,10 +2,10 @@
 
 use crate::{Image, Record};
 use klamm_protocol::{DelegationTokenRecord, ErrorCode, RemoveDelegationTokenRecord};
-use klamm_security::{Principal, delegation::TokenKey};
+use klamm_security::{Principal, delegation::TokenKey, scram::Mechanism};
 use klamm_settings::{Settings, keys};
 use klamm_types::{Str, Wall};
-use std::time::Duration;
+use std::{collections::BTreeMap, ops::RangeInclusive, time::Duration};
 
 /// The maximum number of tokens that one decision removes, so that its records fit into a batch.
 const REMOVALS_MAX: usize = 1000;
@@ -114,6 +114,44 @@ pub fn remove_expired_tokens(image: &Image, now: Wall) -> Vec<Record> {
     expired.take(REMOVALS_MAX).map(|token| removal(token)).collect()
 }
 
+/// The SCRAM users that a node has seen, each with the number of observations since then.
+///
+/// An owner without a password may have a certificate or a Kerberos ticket. So only a deletion that was observed
+/// removes tokens, and only for a while.
+#[derive(Clone, Default)]
+pub struct DeletedUsers(BTreeMap<Str, u32>);
+
+impl DeletedUsers {
+    /// The time between two observations.
+    pub const INTERVAL: Duration = Duration::from_secs(1);
+
+    /// It begins when the user's sessions end, and outlasts an election.
+    const DUE: RangeInclusive<u32> = 31..=300;
+
+    pub fn observe(&mut self, image: &Image) {
+        self.0.retain(|_, absences| {
+            *absences += 1;
+            *absences <= *Self::DUE.end()
+        });
+        self.0.extend(image.security().scram_credentials().map(|((user, _), _)| (user.clone(), 0)));
+    }
+
+    /// `image` may be newer than the last observation.
+    #[must_use]
+    pub fn remove_tokens(&self, image: &Image) -> Vec<Record> {
+        let security = image.security();
+        let is_deleted = |name: &str| {
+            let Some((user, absences)) = self.0.get_key_value(name) else { return false };
+            let lacks = |mechanism| security.scram_credential(user, mechanism).is_none();
+            Self::DUE.contains(absences) && lacks(Mechanism::Sha256) && lacks(Mechanism::Sha512)
+        };
+
+        let owned =
+            security.tokens().filter(|token| token.owner.strip_prefix("User:").is_some_and(is_deleted));
+        owned.take(REMOVALS_MAX).map(|token| removal(token)).collect()
+    }
+}
+
 fn removal(token: &DelegationTokenRecord) -> Record {
     RemoveDelegationTokenRecord { token_id: token.token_id.clone() }.into()
 }
@@ -161,6 +199,32 @@ mod tests {
         check("ann", Renew(5), 1101, Err(ErrorCode::DelegationTokenExpired));
         check("admin", Renew(5), 1010, Err(ErrorCode::DelegationTokenOwnerMismatch));
         check("eve", Expire(-1), 1010, Err(ErrorCode::DelegationTokenOwnerMismatch));
+    }
+
+    #[test]
+    fn only_a_lasting_deletion_of_the_owner_removes_a_token() {
+        let (_, without_ann) = sample();
+        let mut with_ann = without_ann.clone();
+        let ann = klamm_protocol::UserScramCredentialRecord {
+            name: "ann".into(),
+            mechanism: 1,
+            ..Default::default()
+        };
+        apply(&mut with_ann, &[ann.into()]).unwrap();
+
+        let mut users = DeletedUsers::default();
+        for (image, seconds, removed) in [
+            (&without_ann, 40, 0),
+            (&with_ann, 1, 0),
+            (&without_ann, 30, 0),
+            (&with_ann, 1, 0),
+            (&without_ann, 30, 0),
+            (&without_ann, 1, 1),
+        ] {
+            (0..seconds).for_each(|_| users.observe(image));
+            assert_eq!(users.remove_tokens(image).len(), removed);
+        }
+        assert!(users.remove_tokens(&with_ann).is_empty());
     }
 
     #[test]

@@ -3,7 +3,9 @@
 use super::Accounts;
 #[cfg(feature = "gssapi")]
 use super::gssapi::{KerberosExchange, KerberosServer};
-use super::{oauth::OAuthServer, options::Options, plain::PlainServer, workers::Workers};
+use super::{
+    oauth::OAuthServer, options::Options, plain::PlainServer, revocation::Account, workers::Workers,
+};
 use klamm_security::{AuthenticationError, Mechanism, Principal, oauth, scram};
 use klamm_types::Mono;
 use klamm_world::World;
@@ -35,6 +37,8 @@ pub(super) struct Identity {
     pub expires: Option<Mono>,
     /// The credential is a delegation token.
     pub has_token: bool,
+    /// `None` for a credential of another system.
+    pub account: Option<Account>,
 }
 
 /// The state after a message of the client, with the message of the broker.
@@ -45,7 +49,7 @@ pub(super) enum Step {
 
 impl Identity {
     pub fn user(name: &str) -> Self {
-        Self { principal: Principal::user(name), expires: None, has_token: false }
+        Self { principal: Principal::user(name), expires: None, has_token: false, account: None }
     }
 }
 
@@ -109,7 +113,8 @@ impl Exchange {
         match self {
             Exchange::Plain(server) => {
                 let user = server.authenticate(accounts, workers, message).await?;
-                Ok(Step::Done(Identity::user(&user), Vec::new()))
+                let account = Some(Account::Plain(user.as_str().into()));
+                Ok(Step::Done(Identity { account, ..Identity::user(&user) }, Vec::new()))
             }
             #[cfg(feature = "gssapi")]
             Exchange::Kerberos(exchange) => {

@@ -76,7 +76,7 @@ impl ListenerAuthentication {
                 sasl.check_message(accounts, Mechanism::OAuthBearer, &message.write()).await
             }
         };
-        let Some(Identity { principal, expires, has_token }) = identity else {
+        let Some(Identity { principal, expires, has_token, .. }) = identity else {
             let user = claimed.as_deref().filter(|name| sasl.has_user(accounts, name));
             accounts.record_failed_login(&host_of(address), user, "wrong credentials over HTTP".to_owned());
             accounts.world().sleep(sasl.failure_delay).await;

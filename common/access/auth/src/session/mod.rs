@@ -11,6 +11,7 @@ mod logins;
 mod oauth;
 mod options;
 mod plain;
+mod revocation;
 mod scram;
 mod settings;
 mod workers;
@@ -23,6 +24,7 @@ pub use options::{Options, parse_mechanism};
 pub use settings::{AuthenticationSettingsError, ListenerAuthentication, SaslListener};
 
 use exchange::{Exchange, Step};
+use klamm_net::ShutdownSignal;
 use klamm_protocol::{ErrorCode, Refused};
 use klamm_security::{AuthenticationError, Mechanism, Principal, acl::host_of};
 use klamm_types::{Mono, Str};
@@ -45,6 +47,9 @@ pub struct Session {
     state: State,
     /// The end of the login. The client must authenticate again before it.
     expires: Option<Mono>,
+    revoked: ShutdownSignal,
+    /// Set while the deletion of the account would end this session.
+    registration: Option<Arc<ShutdownSignal>>,
 }
 
 enum State {
@@ -91,7 +96,18 @@ impl Session {
     #[must_use]
     pub fn new(sasl: Option<Arc<SaslListener>>, client: Client) -> Self {
         let state = if sasl.is_some() { State::Unauthenticated } else { State::Authenticated(None) };
-        Self { sasl, client, state, expires: None }
+        Self { sasl, client, state, expires: None, revoked: ShutdownSignal::default(), registration: None }
+    }
+
+    /// The signal that the session's account is deleted. `None` on a listener without SASL.
+    #[must_use]
+    pub fn revocation(&self) -> Option<ShutdownSignal> {
+        self.sasl.as_ref().map(|_| self.revoked.clone())
+    }
+
+    /// Lets the session outlast its account if `is_exempt`, which is called only if that matters.
+    pub fn exempt_from_revocation(&mut self, is_exempt: impl FnOnce() -> bool) {
+        self.registration.take_if(|_| is_exempt());
     }
 
     /// Returns true if the client is authenticated and its login has not expired.
@@ -183,6 +199,9 @@ impl Session {
                 let lifetime = self.expires.map(|expires| expires.since(now).max(Duration::from_millis(1)));
                 self.client.principal = login.principal.clone();
                 self.client.has_token = identity.has_token;
+                self.registration = identity
+                    .account
+                    .map(|account| sasl.sessions.lock().register(account, self.revoked.clone()));
                 self.state = State::Authenticated(Some(login));
                 Ok(Progress { message, lifetime: lifetime.unwrap_or_default() })
             }

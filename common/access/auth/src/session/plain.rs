@@ -3,6 +3,7 @@
 use super::Accounts;
 use super::{
     options::{JAAS, Options},
+    revocation::has_scram_user,
     workers::Workers,
 };
 use klamm_security::{
@@ -55,6 +56,12 @@ impl PlainServer {
     pub fn knows(&self, accounts: &dyn Accounts, user: &str) -> bool {
         self.users(accounts).is_ok_and(|users| users.has_password(user))
             || accounts.scram_credential(&user.into(), SCRAM).is_some()
+    }
+
+    /// A setting that cannot be read is no proof of a deletion.
+    pub fn has_user(&self, accounts: &dyn Accounts, user: &Str) -> bool {
+        let Ok(users) = self.users(accounts) else { return true };
+        users.has_password(user) || (users.needs_credential(user) && has_scram_user(accounts, user))
     }
 
     fn users(&self, accounts: &dyn Accounts) -> Result<Arc<Users>, String> {

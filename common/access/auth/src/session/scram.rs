@@ -3,6 +3,7 @@
 use super::Accounts;
 use super::{
     exchange::{Exchange, Identity, Step},
+    revocation::Account,
     workers::Workers,
 };
 use klamm_security::{
@@ -25,7 +26,8 @@ pub(super) async fn start(
             find_token(accounts, workers, mechanism, name).await.map_err(AuthenticationError::private)?;
         (identity, Some(Arc::new(credential)))
     } else {
-        (Identity::user(&name), accounts.scram_credential(&name, mechanism))
+        let account = Some(Account::Scram(name.clone()));
+        (Identity { account, ..Identity::user(&name) }, accounts.scram_credential(&name, mechanism))
     };
     let nonce = nonce(accounts.world().uuid().0);
     let (exchange, message) = scram::Exchange::start(mechanism, &client, credential.as_deref(), &nonce)?;
@@ -43,6 +45,7 @@ pub(super) async fn find_token(
     let identity = Identity {
         expires: Some(accounts.world().clock.now().mono.plus(token.lifetime)),
         has_token: true,
+        account: Some(Account::DelegationToken(id.clone())),
         ..Identity::user(owner)
     };
     Ok((identity, workers.run(move || token.key.credential(&id, mechanism)).await))

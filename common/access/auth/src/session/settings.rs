@@ -4,6 +4,7 @@ use super::{
     Client, OAuthStatus, Session,
     exchange::Server,
     options::{Options, parse_mechanism},
+    revocation::OpenSessions,
     workers::Workers,
 };
 use klamm_net::Peer;
@@ -14,6 +15,7 @@ use klamm_security::{
 use klamm_settings::{Layers, elements, keys};
 use klamm_types::SecurityProtocol;
 use klamm_world::World;
+use parking_lot::Mutex;
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 /// The reason why a listener cannot authenticate clients.
@@ -83,6 +85,7 @@ pub struct SaslListener {
     pub(super) offers: BTreeMap<Mechanism, Offer>,
     pub(super) workers: Workers,
     pub(super) failure_delay: Duration,
+    pub(super) sessions: Mutex<OpenSessions>,
 }
 
 pub(super) struct Offer {
@@ -109,7 +112,7 @@ impl SaslListener {
             );
         }
         let delay = layers.read(keys::CONNECTION_FAILED_AUTHENTICATION_DELAY_MS);
-        Ok(Self { offers, workers: Workers::new(world), failure_delay: delay })
+        Ok(Self { offers, workers: Workers::new(world), failure_delay: delay, sessions: Mutex::default() })
     }
 }
 

@@ -103,6 +103,11 @@ impl Users {
         Ok(Self { passwords: passwords.collect(), accepts_scram_users })
     }
 
+    #[must_use]
+    pub fn has_password(&self, user: &str) -> bool {
+        self.passwords.contains_key(user)
+    }
+
     /// Returns true if the user's password must be checked with [`Message::authenticate_with`].
     #[must_use]
     pub fn needs_credential(&self, user: &str) -> bool {

@@ -1,0 +1,39 @@
+//! What follows the deletion of a user: its sessions end, and its delegation tokens are removed.
+
+use crate::state::Broker;
+use klamm_auth::session::ListenerAuthentication;
+use klamm_broker_controller::Decision;
+use klamm_metadata::{Image, decide::DeletedUsers};
+use klamm_net::ShutdownSignal;
+use std::sync::Arc;
+
+pub fn watch_sessions(broker: &Arc<Broker>, listener: &ListenerAuthentication, shutdown: &ShutdownSignal) {
+    if listener.has_sasl() {
+        let accounts = Arc::clone(broker);
+        let listener = listener.clone();
+        shutdown.spawn(&broker.node.world, "revocation", async move {
+            listener.end_revoked_sessions(&*accounts).await
+        });
+    }
+}
+
+/// Each node watches, because any controller may be the active one when the time has come.
+pub(super) async fn remove_tokens_of_deleted_users(broker: Arc<Broker>) {
+    let mut users = DeletedUsers::default();
+    loop {
+        broker.node.world.sleep(DeletedUsers::INTERVAL).await;
+        users.observe(&broker.metadata.image());
+        if users.remove_tokens(&broker.metadata.image()).is_empty() {
+            continue;
+        }
+
+        let users = users.clone();
+        let remove = move |image: &Image| {
+            let records = users.remove_tokens(image);
+            Decision { answer: records.len(), records }
+        };
+        if let Ok(count @ 1..) = broker.controller.decide(remove).await {
+            tracing::info!(count, "the delegation tokens of deleted users are removed");
+        }
+    }
+}
