@@ -4,20 +4,20 @@ use super::{Partitions, effective_settings, ids, look_up};
 use crate::{
     Host,
     choice::{Choice, choose_for_cluster},
-    error::{BucketError, Result, if_present},
+    error::{BucketError, Result, if_present, if_readable},
     history,
     source::Source,
     status::Task,
     store::Store,
     utc,
 };
-use klamm_archive::{MetadataObject, PointRef, names};
+use klamm_archive::{MetadataObject, Point, PointRef, names};
 use klamm_broker_controller::Decision;
 use klamm_metadata::{
     Image, Record,
     decide::{
-        Backup, BackupTopic, Load, Origin, Refused, RestoreStage, apply, restore_cluster, restore_topic,
-        with_fork,
+        Backup, BackupTopic, Load, Origin, Refused, RestoreStage, apply, mark_revived_access,
+        restore_cluster, restore_topic, with_fork,
     },
 };
 use klamm_protocol::ErrorCode;
@@ -165,12 +165,14 @@ impl Import {
         let request = super::progress::request(broker);
         let now = broker.world().clock.majority_time();
 
+        let revived = find_revived_access(source, backup).await?;
+
         let mut begin = Origin::begin_cluster(source.point.map(PointRef::to_text).as_ref());
         if !self.losses.is_empty() && Origin::of_cluster(&broker.image()).is_none() {
             begin.push(Origin::accept_loss(&self.losses.join("; ")));
         }
         self.decide(broker, move |image| Ok([request.records(image, now), begin].concat())).await?;
-        for records in backup.records.chunks(STEP) {
+        for records in revived.chunks(STEP).chain(backup.records.chunks(STEP)) {
             let records = records.to_vec();
             self.decide(broker, move |image| Ok(restore_cluster(image, &records))).await?;
         }
@@ -220,6 +222,27 @@ impl Import {
             _ => BucketError::Unavailable(refused.message.to_string()),
         })
     }
+}
+
+/// Compares the backup with the newest metadata in the bucket. Two tasks upload that, and either may be behind.
+async fn find_revived_access(source: &Source, backup: &Backup) -> Result<Vec<Record>> {
+    if source.point.is_none() {
+        return Ok(Vec::new());
+    }
+
+    let store = &source.store;
+    let mut names = vec![names::METADATA.to_owned()];
+    if let Some(latest) = history::last_entry(store).await?.and_then(|last| last.live_point()) {
+        let point = if_readable(store.read(&latest.name.key("point"), Point::decode).await)?;
+        names.extend(point.map(|point| point.metadata.key("metadata")));
+    }
+
+    let mut objects = Vec::new();
+    for name in names {
+        objects.extend(if_readable(store.read(&name, MetadataObject::decode).await)?);
+    }
+    let latest = objects.iter().max_by_key(|object| object.position);
+    Ok(mark_revived_access(&backup.records, latest.map(|object| &object.backup.records[..])))
 }
 
 /// The setting exists only in the files of brokers, so a restore cannot bring it.

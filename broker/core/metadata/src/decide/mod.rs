@@ -37,6 +37,7 @@ mod request_size;
 mod restart_ticket;
 mod restore;
 mod restored_compaction;
+mod revived;
 mod rules;
 mod schemas_topic;
 mod scram_credentials;
@@ -87,6 +88,7 @@ pub use restart_ticket::{RestartTicket, required_in_sync};
 pub use restore::{
     Backup, BackupTopic, Origin, RestoreStage, RestoredPartition, restore_cluster, restore_topic, restored_at,
 };
+pub use revived::{mark_revived_access, revived_access};
 pub use rules::Rules;
 pub use schemas_topic::{check_not_schemas, keeps_schemas};
 pub use scram_credentials::{CredentialChange, alter_scram_credentials};

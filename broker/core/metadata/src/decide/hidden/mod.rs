@@ -64,6 +64,7 @@ table! {
     Bucket URL: Str = "klamm.restored.url";
     Bucket TIME: Str = "klamm.restored.time";
     Bucket UNCOPIED: TopicId = "klamm.restored.uncopied";
+    Bucket REVIVED: Str = "klamm.restored.revived.{text}";
 
     History HISTORY: History = "klamm.bucket.history";
     History HOLD: ((u64, u32), Wall) = "klamm.bucket.hold.{text}";
