@@ -91,6 +91,14 @@ impl Command {
             }
             Self::Configure { scope, change, cleared } => {
                 require_on_scope(rights, scope)?;
+                // A topic's contract follows the alias, and its refusals quote the fields of that subject.
+                let alias = change.as_ref().and_then(|change| change.alias.as_deref());
+                if let Some(alias) = alias.filter(|alias| !alias.is_empty()) {
+                    let target = Subject::within(scope.context(), alias);
+                    if target.topic() != scope.topic() {
+                        require(rights, Right::Describe, &target)?;
+                    }
+                }
                 configure(store, scope, change.as_deref(), cleared)
             }
             Self::SetMode { scope, mode, force } => {

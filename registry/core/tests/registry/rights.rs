@@ -46,6 +46,8 @@ fn each_request_needs_its_right() {
         ("DELETE /subjects/orders-value", "", &[Delete]),
         ("DELETE /subjects/orders-value/versions/1", "", &[Delete]),
         ("PUT /config/orders-value", r#"{"compatibility":"NONE"}"#, &[AlterConfigs]),
+        ("PUT /config/orders-value", r#"{"alias":":.test:orders-value"}"#, &[AlterConfigs]),
+        ("PUT /config/orders-value", r#"{"alias":"salaries-value"}"#, &[]),
         ("PUT /mode/orders-value", r#"{"mode":"READONLY"}"#, &[AlterConfigs]),
         ("GET /config", "", &[Describe, Write, Delete, AlterConfigs]),
         ("GET /schemas/ids/3", "", &[]),
