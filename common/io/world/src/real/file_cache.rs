@@ -209,7 +209,7 @@ impl FileCache {
         let capacity = self.capacity();
         let is_full = || self.table.lock().descriptors() >= capacity;
         while is_full() && self.close_one() {}
-        let mut options = fs::OpenOptions::new();
+        let mut options = platform::data_file_options();
         options.read(true).write(true).create(create).truncate(false);
         let descriptor = self.with_room(|| options.open(path))?;
         let identity = platform::file_identity(&descriptor)?;

@@ -13,7 +13,7 @@ use std::{
     os::{
         fd::AsFd,
         unix::{
-            fs::{DirBuilderExt, FileExt, MetadataExt, OpenOptionsExt},
+            fs::{DirBuilderExt, FileExt, MetadataExt, OpenOptionsExt, PermissionsExt},
             process::{CommandExt, ExitStatusExt},
         },
     },
@@ -77,6 +77,19 @@ pub fn create_private_file(path: &Path) -> io::Result<File> {
 /// Like [`fs::create_dir_all`], but only this user can read what is in a new directory.
 pub fn create_private_directory(path: &Path) -> io::Result<()> {
     fs::DirBuilder::new().recursive(true).mode(0o700).create(path)
+}
+
+/// Takes the access to an existing directory from all other users.
+pub fn make_directory_private(path: &Path) -> io::Result<()> {
+    fs::set_permissions(path, fs::Permissions::from_mode(0o700))
+}
+
+/// Options with which a new file is closed to users outside of its group. Kubernetes shares volumes by group.
+#[must_use]
+pub fn data_file_options() -> fs::OpenOptions {
+    let mut options = File::options();
+    options.mode(0o660);
+    options
 }
 
 /// Fails unless this user may write to the file or directory.

@@ -232,3 +232,14 @@ impl OwnSocket {
         match self.0 {}
     }
 }
+
+/// A directory keeps the rights that it has inherited. Those of a user's profile are private.
+pub fn make_directory_private(_: &Path) -> io::Result<()> {
+    Ok(())
+}
+
+/// A new file inherits the rights of its directory.
+#[must_use]
+pub fn data_file_options() -> std::fs::OpenOptions {
+    File::options()
+}
