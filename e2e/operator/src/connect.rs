@@ -71,6 +71,11 @@ impl<'a> Connect<'a> {
             method,
             &format!("http://{address}{path}"),
         ]);
+        let secret =
+            self.space.api::<k8s_openapi::api::core::v1::Secret>().get("orders-connect-secrets").await?;
+        if let Some(token) = secret.data.unwrap_or_default().get("rest-token") {
+            curl.args(["--oauth2-bearer", str::from_utf8(&token.0)?]);
+        }
         if !body.is_null() {
             curl.args(["--json", &body.to_string()]);
         }

@@ -169,12 +169,12 @@ async fn log_in(
 ) -> Result<Accepted, Failure> {
     let values = settings.of_callers();
     let listener = clients::without_login(&values).map_err(unavailable)?.ok_or_else(unauthorized)?;
-    let setting = |name: &str| values.0.get(name).map(|value| value.trim());
+    let mechanism = values.0.get("sasl.mechanism").map(|name| name.trim());
 
     let mut trust = TRUST_MAX;
     let (principal, logins) = match credentials {
         HttpCredentials::Basic { user, password } => {
-            (format!("User:{user}"), password_logins(user, password.expose(), setting("sasl.mechanism")))
+            (format!("User:{user}"), password_logins(user, password.expose(), mechanism))
         }
         HttpCredentials::Bearer(token) => {
             // The claims count only after a broker has verified the token.
@@ -183,7 +183,7 @@ async fn log_in(
                 trust = trust.min(Duration::from_secs(expiry.saturating_sub(now_ms().unsigned_abs() / 1000)));
             }
 
-            let name = claims[setting("sasl.oauthbearer.sub.claim.name").unwrap_or("sub")].as_str();
+            let name = claims[settings.text("sasl.oauthbearer.sub.claim.name").unwrap_or("sub")].as_str();
             (format!("User:{}", name.unwrap_or_default()), vec![Login::bearer(Arc::new(token.clone()))])
         }
     };

@@ -38,7 +38,8 @@ pub(crate) async fn reconcile(connector: Arc<Connector>, context: Arc<Context>) 
 }
 
 async fn read(context: &Context, names: &PoolNames, connector: &Connector) -> Result<Observed, Error> {
-    let (caches, namespace, workers) = (&context.caches, &names.0.namespace, workers::of(context, names));
+    let (caches, namespace, workers) =
+        (&context.caches, &names.0.namespace, workers::of(context, names).await?);
     let exists = |kind: WorkerKind| {
         workers.iter().any(|worker| worker.kind == kind)
             || workers::stateful_set(context, names, kind).is_some()

@@ -11,7 +11,7 @@ use k8s_openapi::{api::core::v1::Pod, apimachinery::pkg::apis::meta::v1::Time, j
 use klamm_connect_client::Expand;
 use klamm_operator_api::{Cluster, ClusterStatus, ConnectStatus, WorkerKind, annotation};
 use klamm_plan::{
-    cluster::{Names, for_workers},
+    cluster::{Names, ValidatedCluster, for_workers},
     connect::{Observed, Plan, PoolNames, Step, plan, requested_pools},
 };
 use kube::{Api, runtime::controller::Action};
@@ -47,7 +47,7 @@ async fn read(context: &Context, names: &PoolNames, cluster: &Cluster) -> Result
     // The Connectors are read after the workers' list, so that a new connector is never taken for an unwanted one.
     let (mut running, mut warnings) = (BTreeMap::new(), BTreeMap::new());
     for kind in WorkerKind::ALL {
-        let rest = rest::client(&workers::of(context, names), kind);
+        let rest = rest::client(&workers::of(context, names).await?, kind);
         if let Ok(all) = rest.list(Expand::Info).await {
             running.insert(
                 kind,
@@ -59,7 +59,7 @@ async fn read(context: &Context, names: &PoolNames, cluster: &Cluster) -> Result
     let is_complete = context.caches.connectors.is_complete();
     let connectors: Vec<_> =
         connectors_of(&context.caches, &names.0).into_iter().map(Arc::unwrap_or_clone).collect();
-    let workers = workers::of(context, names);
+    let workers = workers::of(context, names).await?;
     let requested = requested_pools(cluster, &connectors);
     let mut objects = objects::read(context, &names.0, names.shared_objects(), !requested.is_empty()).await?;
     for kind in WorkerKind::ALL {
@@ -73,8 +73,16 @@ async fn read(context: &Context, names: &PoolNames, cluster: &Cluster) -> Result
         let secret = observe::secrets::watched(context, &names.0.namespace, name).await?;
         secrets.extend(secret.map(|secret| (name.clone(), secret)));
     }
+
+    let accepted = observe::accepted(context, cluster);
+    let with_console = accepted.as_ref().filter(|accepted| accepted.spec.console.is_some());
+    let valid =
+        with_console.map(|one| ValidatedCluster::new(cluster, &one.spec, Some(one), &context.defaults));
+    let valid = valid.transpose().map_err(|refusal| Error::Unreadable(refusal.message))?;
     Ok(Observed {
-        cluster: for_workers(cluster, observe::accepted(context, cluster).as_ref()),
+        cluster: for_workers(cluster, accepted.as_ref()),
+        console_listener: valid.and_then(|valid| Some(valid.console?.listener_name().to_owned())),
+        fresh_token: context.world.uuid().to_string(),
         defaults: context.defaults.clone(),
         now: Time(Timestamp::now()),
         objects,

@@ -1,7 +1,7 @@
 //! The client for the REST API of a pool. Its errors can repeat secret settings, so only their status is logged.
 
 use klamm_connect_client::{Client, Options};
-use klamm_http::client::{BaseUrl, Rules};
+use klamm_http::client::{BaseUrl, Credentials, Rules};
 use klamm_operator_api::WorkerKind;
 use klamm_plan::connect::Worker;
 use std::time::Duration;
@@ -15,6 +15,10 @@ const RESPONSE_BYTES_MAX: usize = 16 << 20;
 pub(crate) fn client(workers: &[Worker], kind: WorkerKind) -> Client {
     let addresses = workers.iter().filter(|worker| worker.kind == kind).filter_map(|worker| worker.address);
     let urls = addresses.filter_map(|address| BaseUrl::parse(&format!("http://{address}")).ok());
+
+    let token = workers.iter().filter(|worker| worker.kind == kind).find_map(|worker| worker.token.as_ref());
+    let credentials = token.map(|token| Credentials::Bearer(token.expose().clone()));
+    let urls = urls.map(|url| url.or_credentials(credentials.as_ref()));
 
     let rules = Rules {
         connect_max: Some(CONNECT_MAX),

@@ -5,7 +5,7 @@ use klamm_connect_client::Error as RestError;
 use klamm_operator_api::WorkerKind;
 use klamm_operator_connectors::{responses, send};
 use klamm_plan::{
-    connect::{Settings, Worker, index_reference},
+    connect::{Settings, Worker, index_reference, reference},
     connector::{Observed, Outcome, Step, pool},
 };
 use kube::ResourceExt;
@@ -60,20 +60,34 @@ fn is_accepted(verdict: &Outcome) -> bool {
 }
 
 /// Returns true if all ready workers have these files of the pool's Secret. A worker would use a reference to a missing file as the value.
-/// The response to a validation has the resolved settings, so it shows the index of a worker's files.
+/// Java's validation returns the resolved settings, so it shows the index of a worker's files. The native worker
+/// returns no value of a provider, but an error for a reference that it cannot resolve.
 async fn have_files(workers: &[Worker], kind: WorkerKind, files: &[String]) -> Result<bool, RestError> {
     const CLASS: &str = "org.apache.kafka.connect.file.FileStreamSourceConnector";
+    let references = match kind {
+        WorkerKind::Java => index_reference(),
+        WorkerKind::Native => files.iter().map(|file| reference(file)).collect(),
+    };
+    // The connector must not open a secret as a file.
+    let key = if kind == WorkerKind::Java { "file" } else { "klamm.probe" };
+
     for worker in
         workers.iter().filter(|worker| worker.kind == kind && worker.address.is_some() && !files.is_empty())
     {
         let probe = Settings::from([
             ("connector.class".to_owned(), CLASS.to_owned()),
-            ("file".to_owned(), index_reference()),
+            (key.to_owned(), references.clone()),
         ]);
         let response = rest::client(std::slice::from_ref(worker), kind).validate(CLASS, &probe).await?;
-        let setting = response.configs.into_iter().find(|setting| setting.name() == Some("file"));
-        let index = setting.and_then(|setting| setting.value.value).unwrap_or_default();
-        if !files.iter().all(|file| index.contains(file)) {
+        let setting = response.configs.into_iter().find(|setting| setting.name() == Some(key));
+        let checked = setting.unwrap_or_default().value;
+        let has_all = match kind {
+            WorkerKind::Java => {
+                checked.value.is_some_and(|index| files.iter().all(|file| index.contains(file)))
+            }
+            WorkerKind::Native => checked.errors.is_empty(),
+        };
+        if !has_all {
             return Ok(false);
         }
     }

@@ -74,10 +74,11 @@ async fn read(context: &Context, names: &Names, cluster: &Cluster) -> Result<Opt
         let files = observe::secrets::referenced(context, &names.namespace, &name).await?;
         secrets.insert(name, files.map(|files| files.into_keys().collect()));
     }
+    let workers = workers::of(context, &PoolNames(names.clone())).await?;
     Ok(Some(Observed {
         cluster: cluster.clone(),
         accepted: accepted.spec,
-        readings: readings(context, names, &connectors).await,
+        readings: readings(context, names, &workers, &connectors).await,
         now: Time(Timestamp::now()),
         connectors: cache.is_complete().then_some(connectors),
         failed: None,
@@ -90,6 +91,7 @@ async fn read(context: &Context, names: &Names, cluster: &Cluster) -> Result<Opt
 async fn readings(
     context: &Context,
     names: &Names,
+    workers: &[klamm_plan::connect::Worker],
     connectors: &BTreeMap<String, Connector>,
 ) -> BTreeMap<String, Reading> {
     let is_running = |one: &&Connector| {
@@ -100,7 +102,7 @@ async fn readings(
     let running: Vec<String> = connectors.values().filter(is_running).map(ResourceExt::name_any).collect();
     let (mut all, now) = (context.replace_readings(names, Readings::new()), context.now());
     all.retain(|name, (time, _)| running.contains(name) && now.since(*time) < READING_MAX);
-    let rest = &rest::client(&workers::of(context, &PoolNames(names.clone())), WorkerKind::Native);
+    let rest = &rest::client(workers, WorkerKind::Native);
     let due: Vec<String> = running.into_iter().filter(|name| !all.contains_key(name)).collect();
     let requests = stream::iter(due).map(|name| async move {
         let reading =

@@ -10,7 +10,7 @@ use k8s_openapi::{api::core::v1::Pod, jiff::Timestamp};
 use klamm_operator_api::WorkerKind;
 use klamm_plan::{
     Kind,
-    connect::{PoolNames, REST_PORT, Worker},
+    connect::{PoolNames, REST_PORT, Worker, rest_token},
 };
 use kube::{
     Api, ResourceExt,
@@ -23,8 +23,15 @@ use std::{net::SocketAddr, sync::Arc};
 const STARTING_SECONDS: i64 = 10;
 
 /// Returns the workers of both pools.
-pub(super) fn of(context: &Context, names: &PoolNames) -> Vec<Worker> {
-    WorkerKind::ALL.into_iter().flat_map(|kind| of_pool(context, names, kind)).collect()
+pub(super) async fn of(context: &Context, names: &PoolNames) -> Result<Vec<Worker>, Error> {
+    let mut workers: Vec<_> =
+        WorkerKind::ALL.into_iter().flat_map(|kind| of_pool(context, names, kind)).collect();
+
+    let token = rest_token(&super::read_secrets(context, names, &[]).await?, names);
+    for worker in workers.iter_mut().filter(|worker| worker.kind == WorkerKind::Native) {
+        worker.token.clone_from(&token);
+    }
+    Ok(workers)
 }
 
 fn of_pool(context: &Context, names: &PoolNames, kind: WorkerKind) -> Vec<Worker> {
@@ -54,6 +61,7 @@ fn describe(pod: &Pod, kind: WorkerKind) -> Worker {
         name: pod.name_any(),
         uid: pod.uid().unwrap_or_default(),
         address: ip.and_then(|ip| Some(SocketAddr::new(ip.parse().ok()?, REST_PORT))),
+        token: None,
         revision: pod.labels().get("controller-revision-hash").cloned().unwrap_or_default(),
         terminating,
         pending: status.phase.as_deref() == Some("Pending"),

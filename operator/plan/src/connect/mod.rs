@@ -1,6 +1,7 @@
 //! The plan of a Cluster's pools of Connect workers. It only reads the status of the brokers, so an error here
 //! never affects them.
 
+mod authentication;
 pub(crate) mod demand;
 pub(crate) mod files;
 mod mirror;
@@ -16,11 +17,12 @@ pub(crate) mod settings;
 pub(crate) mod status;
 pub(crate) mod validated;
 
+pub use authentication::rest_token;
 pub use demand::{recorded_pool, requested_pools};
 pub use names::{PoolNames, REST_PORT};
 pub use observed::{Observed, ObservedObject, Settings, Worker};
 pub use permissions::is_sink;
-pub use secrets::{Secrets, index_reference, secret_names};
+pub use secrets::{Secrets, index_reference, reference, secret_names};
 pub use settings::{as_text, properties};
 
 use crate::{Kind, Reason, Refusal, Resource, cluster::has_network_policies};
@@ -127,6 +129,7 @@ fn converge(
         pool.kind,
         &observed.secrets,
     )?);
+    authentication::configure(pool, observed);
     plan.add(observed, objects::workers(pool, observed, &client));
     let Some(revision) = observed.revision(pool.kind).filter(|_| plan.apply.is_empty()) else {
         return Ok(());

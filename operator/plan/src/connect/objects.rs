@@ -1,7 +1,7 @@
 //! The Kubernetes objects of a pool.
 
 use super::{
-    Observed, Settings,
+    Observed, Settings, authentication,
     names::{METRICS_PORT, REST_PORT},
     permissions, pod_template, secrets, settings,
     validated::ValidatedPool,
@@ -99,7 +99,7 @@ pub(super) fn workers(pool: &ValidatedPool<'_>, observed: &Observed, client: &Se
     ]
 }
 
-/// The REST API has no authentication, so only the workers, the operator and the console may reach it.
+/// The REST API has no TLS, and often no authentication. So only the workers, the operator and the console may reach it.
 fn network_policy(pool: &ValidatedPool<'_>, observed: &Observed) -> Value {
     let workers = json!({ "matchLabels": pool.names.selector(pool.kind) });
     let operator = peers::operator_peer(&observed.defaults.namespace);
@@ -135,6 +135,9 @@ fn object(
     let is_shared = pool.names.shared_objects().contains(&(kind, name.clone()));
     let labels = pool.names.labels(if is_shared { WorkerKind::Java } else { pool.kind });
     manifest["metadata"] = owned_metadata(&observed.cluster, &name, &labels);
+    if kind == Kind::StatefulSet && authentication::is_default(pool, observed) {
+        manifest["metadata"]["annotations"][authentication::DEFAULT_ANNOTATION] = json!("true");
+    }
     Resource::new(kind, name, manifest)
 }
 

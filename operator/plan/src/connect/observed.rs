@@ -10,6 +10,7 @@ use crate::{
 };
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, Time};
 use klamm_operator_api::{Cluster, Connector, WorkerKind};
+use klamm_security::Secret;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
@@ -31,6 +32,10 @@ pub struct Observed {
     /// Settings of the connectors of each pool that answers.
     pub running: BTreeMap<WorkerKind, BTreeMap<String, Settings>>,
     pub secrets: Secrets,
+    /// Random text, for the case that the pools' Secret has no token for the REST API yet.
+    pub fresh_token: String,
+    /// Name of the listener at which the users of the console log in.
+    pub console_listener: Option<String>,
     /// Error of this reconciliation that needs a person.
     pub failed: Option<Refusal>,
 }
@@ -65,6 +70,8 @@ pub struct Worker {
     pub uid: String,
     /// Address of the REST API of a ready worker. It is also the worker's id.
     pub address: Option<std::net::SocketAddr>,
+    /// The operator's token for that API.
+    pub token: Option<Secret<String>>,
     pub revision: String,
     pub terminating: bool,
     /// True until the container has started.

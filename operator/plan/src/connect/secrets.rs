@@ -1,7 +1,10 @@
 //! The values of `secretConfig`. The operator copies them into one Secret that all workers mount, so a new Connector restarts no worker.
 //! The name of a file depends on its content: a new value changes the connector's settings, which restarts it.
 
-use super::{Observed, PoolNames, Settings, names::SECRETS_FOLDER, oauth, validated::spec_or_default};
+use super::{
+    Observed, PoolNames, Settings, authentication::TOKEN_FILE, names::SECRETS_FOLDER, oauth,
+    validated::spec_or_default,
+};
 use crate::{Reason, Refusal, hash};
 use k8s_openapi::{ByteString, api::core::v1::Secret};
 use klamm_operator_api::{Connector, RunState, SecretKeyRef, WorkerKind};
@@ -32,7 +35,8 @@ pub fn index_reference() -> String {
     reference(INDEX)
 }
 
-pub(crate) fn reference(file: &str) -> String {
+#[must_use]
+pub fn reference(file: &str) -> String {
     format!("${{klammsecrets:{SECRETS_FOLDER}:{file}}}")
 }
 
@@ -137,5 +141,9 @@ pub(super) fn data(observed: &Observed, wanted: &[WorkerKind]) -> BTreeMap<Strin
     }
     let index = files.keys().map(String::as_str).chain([INDEX]).collect::<Vec<_>>().join(" ");
     files.insert(INDEX.to_owned(), &index);
+    if observed.present_pools(wanted).contains(&WorkerKind::Native) {
+        let stored = text(&observed.secrets, &PoolNames::of(&observed.cluster).secrets(), TOKEN_FILE);
+        files.insert(TOKEN_FILE.to_owned(), stored.unwrap_or(&observed.fresh_token));
+    }
     files.into_iter().map(|(file, value)| (file, ByteString(value.into()))).collect()
 }

@@ -4,6 +4,7 @@ use super::Step;
 use crate::connect::Settings;
 use klamm_advice::Losses;
 use klamm_operator_api::{OffsetsRequest, RunState, TargetState};
+use klamm_security::redaction::stands_for;
 use std::{collections::BTreeMap, net::SocketAddr};
 
 /// A connector as the workers have it.
@@ -46,6 +47,13 @@ pub enum Progress<'a> {
 }
 
 impl Instance {
+    /// A worker with authentication returns digests in place of secrets.
+    #[must_use]
+    pub fn has_settings(&self, wanted: &Settings) -> bool {
+        self.settings.keys().eq(wanted.keys())
+            && self.settings.values().zip(wanted.values()).all(|(shown, value)| stands_for(shown, value))
+    }
+
     /// Returns the steps in their order. A connector pauses or stops before it gets new settings, and resumes after it.
     #[must_use]
     pub fn steps(&self, goal: Goal<'_>) -> Vec<Step> {
@@ -54,7 +62,7 @@ impl Instance {
         steps.extend(goal.restart);
 
         let Some(settings) = goal.settings else { return steps };
-        if *settings != self.settings {
+        if !self.has_settings(settings) {
             steps.push(Step::Configure {
                 settings: settings.clone(),
                 secret_files: Vec::new(),

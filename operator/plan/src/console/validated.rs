@@ -23,6 +23,11 @@ pub struct ValidatedConsole {
 }
 
 impl ValidatedConsole {
+    #[must_use]
+    pub fn listener_name(&self) -> &str {
+        &self.listener.name
+    }
+
     /// Returns `None` if the spec has no console.
     pub(crate) fn new(spec: &ClusterSpec, listeners: &[ValidatedListener]) -> Result<Option<Self>, Refusal> {
         let Some(console) = &spec.console else { return Ok(None) };

@@ -65,6 +65,8 @@ pub fn pool(connect: Value) -> Observed {
         running: [(Java, [].into())].into(),
         secrets: secrets.map(|(name, secret)| (name.to_owned(), secret)).into(),
         failed: None,
+        fresh_token: "first".into(),
+        console_listener: None,
     }
 }
 

@@ -1,0 +1,73 @@
+//! The authentication of the native workers' REST API. Java's workers have none.
+//!
+//! People log in with their own credentials, which the workers check at the console's listener. The operator has no
+//! password, so it shares a token with the workers.
+
+use super::{
+    Observed, PoolNames, Secrets, Settings, names::SECRETS_FOLDER, secrets, validated::ValidatedPool,
+};
+use crate::{
+    Kind,
+    cluster::security_config::{mechanism, protocol},
+};
+use klamm_operator_api::{AuthenticationType, ListenerStatus, WorkerKind};
+use klamm_security::Secret;
+
+const SETTING: &str = "klamm.rest.authentication";
+
+/// Key in the pools' Secret.
+pub(super) const TOKEN_FILE: &str = "rest-token";
+
+/// Marks a StatefulSet whose workers authenticate by default. Older ones may have clients without credentials.
+pub(super) const DEFAULT_ANNOTATION: &str = "klamm.dev/authenticates-by-default";
+
+#[must_use]
+pub fn rest_token(secrets: &Secrets, names: &PoolNames) -> Option<Secret<String>> {
+    secrets::text(secrets, &names.secrets(), TOKEN_FILE).map(|token| Secret::new(token.to_owned()))
+}
+
+pub(super) fn is_default(pool: &ValidatedPool<'_>, observed: &Observed) -> bool {
+    pool.kind == WorkerKind::Native
+        && observed.object(Kind::StatefulSet, &pool.name()).is_none_or(|set| {
+            set.metadata.annotations.as_ref().is_some_and(|all| all.contains_key(DEFAULT_ANNOTATION))
+        })
+}
+
+/// Adds what the spec does not set.
+pub(super) fn configure(pool: &mut ValidatedPool<'_>, observed: &Observed) {
+    let mut listeners = observed.cluster.status.iter().flat_map(|status| status.listeners.iter().flatten());
+    let of_console = listeners.find(|one| Some(&one.name) == observed.console_listener.as_ref());
+
+    // The visitors of a console without a login have no credentials.
+    let has_users = |one: &ListenerStatus| one.authentication.unwrap_or_default() != AuthenticationType::None;
+    let is_on = match pool.config.get(SETTING) {
+        Some(chosen) => pool.kind == WorkerKind::Native && chosen.trim().eq_ignore_ascii_case("kafka"),
+        None => is_default(pool, observed) && has_users(pool.listener) && of_console.is_none_or(has_users),
+    };
+    if !is_on {
+        return;
+    }
+
+    pool.config.insert(SETTING.to_owned(), "kafka".to_owned());
+    pool.config.insert("klamm.rest.token.file".to_owned(), format!("{SECRETS_FOLDER}/{TOKEN_FILE}"));
+    let other = of_console.filter(|one| one.name != pool.listener.name && !one.bootstrap_servers.is_empty());
+    for (name, value) in other.map(client_settings).unwrap_or_default() {
+        pool.config.entry(name).or_insert(value);
+    }
+}
+
+fn client_settings(listener: &ListenerStatus) -> Settings {
+    let authentication = listener.authentication.unwrap_or_default();
+    let trusted = listener.certificates.as_ref().map(|all| all.join("\n"));
+    let settings = [
+        ("bootstrap.servers", Some(listener.bootstrap_servers.as_str())),
+        ("security.protocol", Some(protocol(listener.tls == Some(true), authentication))),
+        ("sasl.mechanism", mechanism(authentication)),
+        ("ssl.truststore.type", trusted.as_ref().map(|_| "PEM")),
+        ("ssl.truststore.certificates", trusted.as_deref()),
+    ];
+    settings
+        .into_iter()
+        .filter_map(|(name, value)| Some((format!("klamm.rest.client.{name}"), value?.to_owned())))
+        .collect()
+}
