@@ -5,6 +5,7 @@ mod classes;
 mod debezium;
 mod jars;
 mod java;
+mod login;
 mod maven;
 pub mod pending_build;
 mod repository;
@@ -15,8 +16,9 @@ mod tasks;
 mod worker;
 
 pub use choice::needs_java;
+pub use login::{client, worker_login};
 
-use crate::output::Format;
+use crate::{connection::Connection, output::Format};
 use anyhow::ensure;
 use clap::{Args, Subcommand};
 use std::path::{Path, PathBuf};
@@ -65,12 +67,14 @@ struct Query {
     /// Output format
     #[arg(long, short = 'o', value_enum, default_value_t = Format::Table)]
     output: Format,
+    #[command(flatten)]
+    connection: Connection,
 }
 
 pub async fn run(arguments: Arguments) -> anyhow::Result<()> {
     match (arguments.action, arguments.worker) {
-        (Some(Action::List(query)), _) => status::list(&query.url, query.output).await,
-        (Some(Action::Status(query)), _) => status::run(&query.url, query.output).await,
+        (Some(Action::List(query)), _) => status::list(&query.url, &query.connection, query.output).await,
+        (Some(Action::Status(query)), _) => status::run(&query.url, &query.connection, query.output).await,
         (None, Some(worker)) => {
             refuse_unknown_command(&worker)?;
             worker::run(&worker, &arguments.connectors, arguments.kind, arguments.check).await

@@ -91,13 +91,18 @@ pub fn confine_rest_api(worker: &mut BTreeMap<String, String>) -> Option<String>
     let open = worker["listeners"].split(',').find(|one| !is_local(one))?.trim();
     let is_guarded = ["rest.extension.classes", "listeners.https.ssl.client.auth"]
         .iter()
-        .any(|key| worker.contains_key(*key));
+        .any(|key| worker.contains_key(*key))
+        || has_authentication(worker);
     (!is_guarded).then(|| {
         format!(
             "warning: the REST API at {open} has no authentication, and lets others read and write \
              the files of this user"
         )
     })
+}
+
+pub fn has_authentication(worker: &BTreeMap<String, String>) -> bool {
+    worker.get("klamm.rest.authentication").is_some_and(|value| !value.trim().eq_ignore_ascii_case("none"))
 }
 
 /// A worker that cannot write its offsets only logs that. Its sources then send everything again after each restart.

@@ -1,17 +1,22 @@
 //! `klamm connect list` and `klamm connect status`.
 
 use super::{
+    client,
+    login::complete_url,
     spelling,
     tasks::{HEADERS, Metrics, rows},
     worker::WorkerFolder,
 };
-use crate::output::{self, Format};
+use crate::{
+    connection::Connection,
+    output::{self, Format},
+};
 use anyhow::Context;
 use klamm_connect_client::{Client, Connector, Error, Expand};
 use std::collections::BTreeMap;
 
-pub async fn list(url: &str, format: Format) -> anyhow::Result<()> {
-    let worker = Client::at(&complete_url(url)).context("--url")?;
+pub async fn list(url: &str, connection: &Connection, format: Format) -> anyhow::Result<()> {
+    let worker = client(url, connection)?;
 
     let mut rows = Vec::new();
     for (name, Connector { status, .. }) in fetch_connectors(&worker).await? {
@@ -27,23 +32,21 @@ pub async fn list(url: &str, format: Format) -> anyhow::Result<()> {
     output::rows(format, &["CONNECTOR", "TYPE", "STATE", "TASKS", "FAILED"], &rows)
 }
 
-pub async fn run(url: &str, format: Format) -> anyhow::Result<()> {
+pub async fn run(url: &str, connection: &Connection, format: Format) -> anyhow::Result<()> {
     let url = &complete_url(url);
-    let worker = Client::at(url).context("--url")?;
+    let worker = client(url, connection)?;
 
     let connectors = fetch_connectors(&worker).await?;
     spelling::report(&worker).await;
     output::rows(format, &HEADERS, &rows(&connectors, &metrics(&worker, url).await.unwrap_or_default()))
 }
 
-fn complete_url(url: &str) -> String {
-    let url = url.trim_end_matches('/');
-    if url.contains("://") { url.to_owned() } else { format!("http://{url}") }
-}
-
 async fn fetch_connectors(worker: &Client) -> anyhow::Result<BTreeMap<String, Connector>> {
     match worker.list(Expand::Status).await {
-        Err(error @ Error::Foreign { .. }) => Err(error.into()),
+        Err(
+            error
+            @ (Error::Foreign { .. } | Error::Login(_) | Error::Refused { status: 401 | 403 | 503, .. }),
+        ) => Err(error.into()),
         listed => listed
             .context("no worker answers; `klamm connect WORKER.properties CONNECTOR.properties` starts one"),
     }

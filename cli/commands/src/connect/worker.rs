@@ -91,6 +91,10 @@ async fn prepare(
     let choice = choice::choose(wanted, &files, &paths).await?;
     let name = name_of(choice.kind);
     output::progress(format_args!("taking the {name} worker: {}", choice.reason));
+    ensure!(
+        choice.kind == Kind::Native || !settings::has_authentication(&files.worker.settings.0),
+        "klamm.rest.authentication needs the native worker; protect Java's with rest.extension.classes"
+    );
     exposure.into_iter().for_each(output::progress);
     let plugins = (choice.kind == Kind::Java).then(|| debezium::Missing::find(&mut files));
     if let Some(plugins) = &plugins {

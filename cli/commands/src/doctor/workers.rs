@@ -1,6 +1,9 @@
 //! The workers of Kafka Connect whose connectors count for the health.
 
-use crate::up::{WorkerAddress, workers_of};
+use crate::{
+    connect::worker_login,
+    up::{WorkerAddress, workers_of},
+};
 use anyhow::Context;
 use clap::Args;
 use klamm_advice::State;
@@ -43,8 +46,9 @@ impl Workers {
         for WorkerAddress { url, is_expected } in addresses {
             let url = if url.contains("://") { url } else { format!("http://{url}") };
             let client = Client::at_within(&url, (!is_expected).then_some(OPTIONAL_CONNECT_MAX));
-            // Whoever reaches the worker can read its errors anyway.
-            workers.push(Worker { client: client.context("--connect")?, is_expected, shows_details: true });
+            let client = client.context("--connect")?.with_login(cluster.login().cloned().map(worker_login));
+            // The worker decides who may read its errors.
+            workers.push(Worker { client, is_expected, shows_details: true });
         }
         Worker::observe_all(&workers, klamm_observer::patience(cluster), &mut state.connect).await;
         Ok(())

@@ -8,9 +8,10 @@ use crate::{
 };
 use anyhow::Context;
 use klamm_client::{Login, Mechanism, Settings};
+use klamm_connect_client::Credentials;
 use klamm_sdk::Cluster;
 use klamm_security::scram;
-use klamm_world::real::platform::with_slashes;
+use klamm_world::real::platform::{make_directory_private, with_slashes};
 use rcgen::{CertificateParams, KeyPair};
 use std::{
     collections::BTreeMap,
@@ -28,6 +29,10 @@ pub const ADMIN: &str = "admin";
 
 const ADMIN_PASSWORD_FILE: &str = "admin.password";
 const BROKER_PASSWORD_FILE: &str = "broker.password";
+const WORKER_TOKEN_FILE: &str = "connect.token";
+/// Marks a cluster whose workers authenticate by default. Older ones may have clients without credentials.
+const WORKER_MARKER_FILE: &str = "connect.secured";
+const WORKER_AUTHENTICATION: &str = "klamm.rest.authentication";
 
 /// The interval between two logins at a broker that does not know the admin yet.
 const LOGIN_INTERVAL: Duration = Duration::from_millis(20);
@@ -51,6 +56,13 @@ pub struct Security {
 impl Security {
     /// Reads the files in `folder`, or creates them.
     pub fn open(folder: &Path, options: &Options) -> anyhow::Result<Self> {
+        if !Self::is_in(folder) {
+            write_secret(&folder.join(WORKER_MARKER_FILE), "")?;
+            if let Err(error) = make_directory_private(folder) {
+                output::progress(format_args!("warning: other users may read {}: {error}", folder.display()));
+            }
+        }
+
         let hosts = options.addresses.hosts();
         let certificate = folder.join("certificate.pem");
         let key_store = folder.join("key.pem");
@@ -108,6 +120,38 @@ impl Security {
             ("sasl.mechanism", "SCRAM-SHA-512".to_owned()),
             ("sasl.jaas.config", login),
         ]
+    }
+
+    pub fn admin_credentials(&self) -> Credentials {
+        Credentials::Basic(format!("{ADMIN}:{}", self.admin_password))
+    }
+
+    /// The token of `klamm up` for the workers in `folder`. Unlike a password, it works while the brokers are down.
+    pub fn worker_token(folder: &Path) -> anyhow::Result<Credentials> {
+        password(&folder.join(WORKER_TOKEN_FILE)).map(Credentials::Bearer)
+    }
+
+    /// Sets the authentication of a worker's REST API. Java's has none, and shares `spec.connect.config` with the
+    /// worker of the tables.
+    pub fn configure_worker(
+        folder: &Path,
+        is_native: bool,
+        settings: &mut BTreeMap<String, String>,
+    ) -> anyhow::Result<()> {
+        if !is_native {
+            settings.remove(WORKER_AUTHENTICATION);
+        } else if folder.join(WORKER_MARKER_FILE).try_exists()? {
+            settings.entry(WORKER_AUTHENTICATION.to_owned()).or_insert_with(|| "kafka".to_owned());
+        }
+
+        if settings.contains_key(WORKER_AUTHENTICATION) {
+            Self::worker_token(folder)?;
+            settings.insert(
+                "klamm.rest.token.file".to_owned(),
+                folder.join(WORKER_TOKEN_FILE).display().to_string(),
+            );
+        }
+        Ok(())
     }
 
     /// Gives the admin a SCRAM credential, and waits until each broker accepts it. The printed settings use SCRAM, as

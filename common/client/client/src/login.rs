@@ -24,6 +24,11 @@ pub trait SaslClient: Debug + Send + Sync {
     /// Exchanges all messages of one login.
     fn exchange<'a>(&'a self, channel: &'a mut SaslChannel<'_>) -> BoxFuture<'a, Result<(), ClientError>>;
 
+    /// Returns `user:password` if the mechanism has them.
+    fn user_info(&self) -> Option<String> {
+        None
+    }
+
     /// Returns `None` unless the mechanism is OAUTHBEARER.
     fn bearer_token<'a>(
         &'a self,
@@ -80,6 +85,12 @@ impl Login {
         Self::new(Password { mechanism: Mechanism::Scram(mechanism), user, password, is_token: true })
     }
 
+    /// Returns `user:password` of a login with PLAIN or SCRAM, for the header `Authorization` of HTTP.
+    #[must_use]
+    pub fn user_info(&self) -> Option<String> {
+        self.0.user_info()
+    }
+
     /// A login with OAUTHBEARER.
     #[must_use]
     pub fn bearer(source: Arc<dyn TokenSource>) -> Self {
@@ -125,6 +136,10 @@ impl SaslClient for Arc<dyn TokenSource> {
 }
 
 impl SaslClient for Password {
+    fn user_info(&self) -> Option<String> {
+        Some(format!("{}:{}", self.user, self.password.expose()))
+    }
+
     fn mechanism(&self) -> Mechanism {
         self.mechanism
     }

@@ -116,6 +116,11 @@ impl Cluster {
         self.cache.lock()
     }
 
+    #[must_use]
+    pub fn login(&self) -> Option<&klamm_client::Login> {
+        self.pool.login()
+    }
+
     pub(crate) fn world(&self) -> &World {
         self.pool.world()
     }

@@ -20,7 +20,7 @@ pub async fn check(deployment: &Deployment, worker: &Worker, rest: &Rest) -> any
         let last = applied.and_then(|applied| applied.connectors.get(&entry.name));
         check_owner(entry, found, last).with_context(|| entry.title.clone())?;
 
-        let is_changed = found.is_none_or(|found| found.settings != entry.definition.config);
+        let is_changed = found.is_none_or(|found| !found.has_settings(&entry.definition.config));
         // New settings of the worker may be what makes the connector valid.
         if is_changed && !worker.must_start(deployment) {
             announce(&entry.title, rest.validate(&entry.definition.config))
@@ -33,7 +33,7 @@ pub async fn check(deployment: &Deployment, worker: &Worker, rest: &Rest) -> any
 
 fn check_owner(entry: &Entry, found: Option<&Instance>, last: Option<&Definition>) -> anyhow::Result<()> {
     ensure!(
-        last.is_some() || found.is_none_or(|found| found.settings == entry.definition.config),
+        last.is_some() || found.is_none_or(|found| found.has_settings(&entry.definition.config)),
         "the worker has a connector {} that is not from `klamm up`; delete it there, or take another name",
         entry.name
     );
@@ -102,7 +102,7 @@ async fn restore(deployment: &mut Deployment, worker: &Worker, rest: &Rest) -> a
 
 async fn remove(rest: &Rest, name: &str, found: Option<&Instance>, last: &Definition) -> anyhow::Result<()> {
     match found {
-        Some(found) if found.settings == last.config => {
+        Some(found) if found.has_settings(&last.config) => {
             rest.delete(name).await?;
             output::progress(format_args!("connector {name} removed; its offsets and its data stay"));
         }
@@ -125,8 +125,8 @@ async fn send(
     let Some(found) = found else { return rest.create(name, wanted).await };
 
     // Without its file, only what `klamm up` itself adds can be new, such as the registry of a further broker.
-    let is_untouched = last.is_some_and(|last| last.config == found.settings);
-    let must_restart = entry.is_new && found.settings == wanted.config && found.first_failure().is_some();
+    let is_untouched = last.is_some_and(|last| found.has_settings(&last.config));
+    let must_restart = entry.is_new && found.has_settings(&wanted.config) && found.first_failure().is_some();
     let steps = found.steps(Goal {
         settings: (entry.is_new || is_untouched).then_some(&wanted.config),
         state: wanted.state,

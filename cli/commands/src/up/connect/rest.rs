@@ -2,7 +2,7 @@
 
 use super::definition::Definition;
 use anyhow::ensure;
-use klamm_connect_client::{Client, Error, Expand, Target, Validation};
+use klamm_connect_client::{Client, Credentials, Error, Expand, Target, Validation};
 use klamm_operator_connectors::{responses, send, target_of};
 use klamm_plan::{
     connect::Settings,
@@ -21,8 +21,8 @@ const VALIDATION_MAX: Duration = Duration::from_secs(10);
 pub struct Rest(Client);
 
 impl Rest {
-    pub fn new(url: &str) -> anyhow::Result<Self> {
-        Ok(Self(Client::at(url)?))
+    pub fn new(url: &str, credentials: Option<Credentials>) -> anyhow::Result<Self> {
+        Ok(Self(Client::at(url)?.with_credentials(credentials)))
     }
 
     /// Java's workers before 3.9 have no `/health`, so this asks for the list.

@@ -16,12 +16,13 @@ use crate::{
 use anyhow::{Context, bail, ensure};
 use klamm_operator_api::WorkerKind;
 use klamm_plan::connect::{Settings, properties};
+use klamm_security::redaction::is_mask;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use std::{
     collections::BTreeMap,
     net::Ipv4Addr,
-    path::PathBuf,
+    path::{Path, PathBuf},
     process::Stdio,
     time::{Duration, Instant},
 };
@@ -84,11 +85,14 @@ impl Process {
                 copy_file(deployment, name).display().to_string(),
             );
         }
-        // The REST API has no login and connectors read files, so it stays on the loopback interface.
+        // The REST API has no TLS and connectors read files, so it stays on the loopback interface.
         settings.insert("listeners".to_owned(), worker_listeners(port));
-        if name == super::MAIN && port != deployment.record.options.connect.connect_port {
-            // Nobody has asked for this port, so no proxy or container calls it by another name.
-            settings.insert("klamm.allowed.hosts".to_owned(), format!("localhost:{port},127.0.0.1:{port}"));
+        if kind == WorkerKind::Native {
+            let hosts = deployment.access.addresses.hosts().join(",");
+            settings.entry("klamm.allowed.hosts".to_owned()).or_insert(hosts);
+        }
+        if deployment.access.security.is_some() {
+            Security::configure_worker(&folder.path, kind == WorkerKind::Native, &mut settings)?;
         }
 
         for (name, value) in deployment.access.security.iter().flat_map(Security::internal_client) {
@@ -105,8 +109,10 @@ impl Process {
         deployment.record.applied.connect.get(name)?.process.as_ref()
     }
 
-    fn rest(&self) -> anyhow::Result<Rest> {
-        Rest::new(&format!("http://127.0.0.1:{}", self.port))
+    fn rest(&self, deployment: &Deployment) -> anyhow::Result<Rest> {
+        let token =
+            deployment.access.security.as_ref().map(|_| Security::worker_token(&deployment.folder.path));
+        Rest::new(&format!("http://127.0.0.1:{}", self.port), token.transpose()?)
     }
 
     /// Writes the files with which `klamm connect` checks this worker and its connectors.
@@ -183,8 +189,10 @@ impl Worker {
     /// The worker as it runs now. `None` for a process that does not run.
     pub async fn current(&self, deployment: &Deployment) -> anyhow::Result<Option<Rest>> {
         match &self.place {
-            Place::Own(_) => Process::running(deployment, self.name).map(Process::rest).transpose(),
-            Place::Url(url) => reach(url).await.map(Some),
+            Place::Own(_) => {
+                Process::running(deployment, self.name).map(|one| one.rest(deployment)).transpose()
+            }
+            Place::Url(url) => reach(deployment, url).await.map(Some),
         }
     }
 
@@ -206,14 +214,14 @@ impl Worker {
     pub async fn open(&self, deployment: &mut Deployment) -> anyhow::Result<Rest> {
         let process = match &self.place {
             Place::Own(process) => process,
-            Place::Url(url) => return reach(url).await,
+            Place::Url(url) => return reach(deployment, url).await,
         };
         if self.must_start(deployment) {
             stop(deployment, self.name, "whose settings have changed").await?;
             self.start(deployment, process)?;
         }
 
-        let rest = process.rest()?;
+        let rest = process.rest(deployment)?;
         let log = deployment.folder.path.join(format!("{}.log", self.name));
         let began = Instant::now();
         while !rest.is_ready().await {
@@ -238,6 +246,11 @@ impl Worker {
         let worker =
             Companion::start(&deployment.folder.path, self.name, process.command(deployment)?.arg(file))?;
         output::progress(format_args!("starting Kafka Connect, log in {}", worker.log.display()));
+        if process.kind == WorkerKind::Java && deployment.access.security.is_some() {
+            output::progress(
+                "warning: the Java worker has no authentication, so each local process can act as admin",
+            );
+        }
         Ok(())
     }
 }
@@ -252,11 +265,16 @@ pub async fn is_empty(deployment: &Deployment, name: &str) -> bool {
         return false;
     }
     let Some(process) = Process::running(deployment, name) else { return true };
-    async { process.rest()?.connectors().await }.await.is_ok_and(|all| all.is_empty())
+    async { process.rest(deployment)?.connectors().await }.await.is_ok_and(|all| all.is_empty())
 }
 
 fn copy_file(deployment: &Deployment, name: &str) -> PathBuf {
     deployment.folder.path.join(format!("{name}.connectors.json"))
+}
+
+fn read_copy(file: &Path) -> anyhow::Result<BTreeMap<String, Definition>> {
+    let context = || file.display().to_string();
+    serde_json::from_slice(&std::fs::read(file).with_context(context)?).with_context(context)
 }
 
 /// Takes over the connectors that no file has from the copy of a native worker that has ended.
@@ -265,9 +283,7 @@ pub fn recover(deployment: &mut Deployment, name: &str, entries: &[Entry]) -> an
     if Process::running(deployment, name).is_some() || !file.try_exists()? {
         return Ok(());
     }
-    let context = || file.display().to_string();
-    let bytes = std::fs::read(&file).with_context(context)?;
-    let mut copy: BTreeMap<String, Definition> = serde_json::from_slice(&bytes).with_context(context)?;
+    let mut copy = read_copy(&file)?;
 
     let applied = deployment.record.applied.connect.entry(name.to_owned()).or_default();
     copy.retain(|name, _| !applied.connectors.contains_key(name));
@@ -278,14 +294,26 @@ pub fn recover(deployment: &mut Deployment, name: &str, entries: &[Entry]) -> an
     }
     applied.carried.extend(copy);
     deployment.save()?;
-    std::fs::remove_file(&file).with_context(context)
+    std::fs::remove_file(&file).with_context(|| file.display().to_string())
 }
 
 /// Stops the process of a worker. It has its connectors only in memory, so they are saved first.
 pub async fn stop(deployment: &mut Deployment, name: &str, reason: &str) -> anyhow::Result<()> {
     let Some(process) = Process::running(deployment, name) else { return Ok(()) };
-    let found =
-        process.rest()?.connectors().await.context("cannot save the connectors before the worker stops")?;
+    let mut found = process
+        .rest(deployment)?
+        .connectors()
+        .await
+        .context("cannot save the connectors before the worker stops")?;
+
+    // The API masks secrets, and the worker's copy has them.
+    let file = copy_file(deployment, name);
+    for (name, one) in found.iter_mut().filter(|(_, one)| one.settings.values().any(|value| is_mask(value))) {
+        let copy = read_copy(&file)?.remove(name).filter(|copy| one.has_settings(&copy.config));
+        let outdated = || format!("{} lacks the secrets of connector {name}; save it again", file.display());
+        one.settings = copy.with_context(outdated)?.config;
+    }
+
     let applied = deployment.record.applied.connect.entry(name.to_owned()).or_default();
     for (name, one) in found {
         applied
@@ -314,8 +342,8 @@ pub fn note_crash(deployment: &Deployment, name: &str) {
     }
 }
 
-async fn reach(url: &str) -> anyhow::Result<Rest> {
-    let rest = Rest::new(url)?;
+async fn reach(deployment: &Deployment, url: &str) -> anyhow::Result<Rest> {
+    let rest = Rest::new(url, deployment.access.security.as_ref().map(Security::admin_credentials))?;
     let began = Instant::now();
     if !rest.is_ready().await {
         output::progress(format_args!("waiting for the worker at {url}"));

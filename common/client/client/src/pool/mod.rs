@@ -83,6 +83,11 @@ impl Pool {
     }
 
     #[must_use]
+    pub fn login(&self) -> Option<&crate::Login> {
+        self.0.settings.login.as_ref()
+    }
+
+    #[must_use]
     pub fn timeout(&self) -> Duration {
         self.0.settings.timeout
     }
