@@ -254,7 +254,7 @@ pub const SUITES: &[Suite] = &[
             "common/io/http/",
         ],
         commands: &["cargo xtask connectors -k 'test_worker or test_datagen.py or test_mirror.py or \
-                     test_http.py'"],
+                     test_http.py or test_audit.py'"],
         ..SLICE
     },
     Suite {

@@ -116,15 +116,17 @@ async fn changes_keep_their_principal_through_crashes_and_restarts() {
         "User:ann Quota producer_byte_rate of user carl was set to 1024",
         "User:ann ACL deleted: Allow User:carl from host * to Read on Group g (Literal)",
         "User:ann Topic wages was deleted",
+        "User:ann DeleteTopics Topic:wages from 127.0.0.1 succeeded",
+        "User:bob CreateTopics Topic:refused from 127.0.0.1 was denied: needs Create",
     ];
     let before = until_shown(&patient, "ann", &expected);
     assert!(
-        !["refused", "tried", "hunter22", "missing"].iter().any(|text| before.contains(text)),
+        !["refused was created", "tried", "hunter22", "missing"].iter().any(|text| before.contains(text)),
         "{before}"
     );
 
     let of_bob = until_shown(&patient, "bob", &expected[..2]);
-    assert!(!["wages", "retention", "Quota"].iter().any(|text| of_bob.contains(text)), "{of_bob}");
+    assert!(!["wages", "retention", "Quota", "denied"].iter().any(|text| of_bob.contains(text)), "{of_bob}");
 
     patient.nodes[1].stop(Signal::KILL).unwrap();
     until_shown(&patient, "ann", &[&expected[..], &["Events of controller 2 may be missing"]].concat());

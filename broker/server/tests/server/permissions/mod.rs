@@ -3,6 +3,7 @@
 
 #![allow(clippy::panic)] // clippy's exception for tests does not cover helper functions
 
+mod audit;
 mod cluster;
 mod groups;
 mod records;
@@ -13,6 +14,7 @@ mod transactions;
 
 use crate::alone::{Home, SOON};
 use klamm_client::{ClientError, Connection, Login, Mechanism};
+use klamm_evidence::history::event::Event;
 use klamm_protocol::{
     ApiKey, CreateAclsRequest, DeleteAclsRequest, ErrorCode, OffsetCommitRequest, Request,
     create_acls_request::AclCreation,
@@ -87,6 +89,10 @@ struct Rows {
     admin: klamm_sdk::Cluster,
     ann: Connection,
     checked: BTreeSet<ApiKey>,
+    /// The audit events of the last request.
+    events: Vec<Event>,
+    /// The operations of all audit events, with true for a denial.
+    audited: BTreeSet<(String, bool)>,
     /// Wrong answers.
     failures: Vec<String>,
     _home: Home,
@@ -100,7 +106,16 @@ impl Rows {
         running.broker.node.client_metrics.receiver.get_or_init(|| Box::new(|_, _| true));
         let admin = crate::alone::client(&world, running.addresses["PLAINTEXT"]);
         let ann = log_in(&world, &running, "ann").await;
-        Self { running, admin, ann, checked: BTreeSet::new(), failures: Vec::new(), _home: home }
+        Self {
+            running,
+            admin,
+            ann,
+            checked: BTreeSet::new(),
+            events: Vec::new(),
+            audited: BTreeSet::new(),
+            failures: Vec::new(),
+            _home: home,
+        }
     }
 
     /// Sends a request in all versions without any permission, then with all others, then with exactly those that it needs. A client needs
@@ -164,8 +179,13 @@ impl Rows {
 
     /// Sends a request as ann. Returns the text of the response, or `None` if this version has not all fields of the request.
     async fn send<R: Request>(&mut self, request: &R, version: i16) -> Option<String> {
+        let from = self.begin_audit();
         match self.ann.call_with_max_version(request, version, Duration::ZERO).await {
-            Ok(response) => Some(format!("{response:?}")),
+            Ok(response) => {
+                let text = format!("{response:?}");
+                self.end_audit(from, &text);
+                Some(text)
+            }
             Err(ClientError::Encode { .. }) => None,
             Err(error) => panic!("{} version {version}: {error}", R::KEY.name()),
         }
@@ -311,5 +331,6 @@ async fn each_api_needs_the_permissions_of_kafka() {
     let has_row = |key: &ApiKey| rows.checked.contains(key) || LOGIN.contains(key);
     let without_row: Vec<ApiKey> = served.into_iter().filter(|key| !has_row(key)).collect();
     assert!(without_row.is_empty(), "add rows for {without_row:?}");
+    audit::check(&mut rows).await;
     rows.running.stop().await;
 }
