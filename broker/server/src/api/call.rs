@@ -154,7 +154,7 @@ where
         let call = Arc::new(call);
         let audit = Pending::begin(&call, &request);
         let response = handler(Arc::clone(&call), request).await;
-        audit.finish::<R>(&call, &response);
+        audit.finish::<R>(&response);
         drop(reservation);
 
         // The handlers of a connection run in turn, so the reason is this one's.

@@ -62,7 +62,7 @@ where
         let call = Arc::new(call);
         let audit = Pending::begin(&call, &request);
         let response = forward_and_wait(&call, &request, decide, error_response).await;
-        audit.finish::<R>(&call, &response);
+        audit.finish::<R>(&response);
         drop(reservation);
         answer::<R>(&call, response)
     })

@@ -77,6 +77,11 @@ impl Change {
     fn with_key(self, key: impl ToString) -> Self {
         Self { key: key.to_string(), ..self }
     }
+
+    fn into_attempt(self, call: &Call) -> Attempt {
+        let operation = self.operation.unwrap_or(call.key.name());
+        call.broker.audit.attempt(call.audit_event(operation, self.resource, self.detail))
+    }
 }
 
 /// The error codes of a response.
@@ -112,32 +117,38 @@ impl Codes {
     }
 }
 
-/// The changes of a request that has no response yet, with their keys.
-pub struct Pending(Vec<(String, Attempt)>);
+/// The changes of a request that has no response yet. If it is abandoned, their result is unknown.
+pub struct Pending<'a> {
+    call: &'a Call,
+    changes: Vec<Change>,
+}
 
-impl Pending {
-    pub fn begin<R: Audited>(call: &Call, request: &R) -> Self {
-        let attempts = request.changes(call).into_iter().map(|change| {
-            let event =
-                call.audit_event(change.operation.unwrap_or(R::KEY.name()), change.resource, change.detail);
-            (change.key, call.broker.audit.attempt(event))
-        });
-        Self(attempts.collect())
+impl<'a> Pending<'a> {
+    pub fn begin<R: Audited>(call: &'a Call, request: &R) -> Self {
+        Self { call, changes: request.changes(call) }
     }
 
-    pub fn finish<R: Audited>(self, call: &Call, response: &R::Response) {
-        if self.0.is_empty() {
+    pub fn finish<R: Audited>(mut self, response: &R::Response) {
+        if self.changes.is_empty() {
             return;
         }
 
         let mut codes = Codes::default();
-        R::codes(call, response, &mut codes);
-        for (key, attempt) in self.0 {
+        R::codes(self.call, response, &mut codes);
+        for change in self.changes.drain(..) {
             let tally = match codes.whole {
-                0 => codes.by_key.get(&key).copied().unwrap_or(codes.rest),
+                0 => codes.by_key.get(&change.key).copied().unwrap_or(codes.rest),
                 code => Tally { has_success: false, error: Some(code) },
             };
-            conclude(attempt, tally);
+            conclude(change.into_attempt(self.call), tally);
+        }
+    }
+}
+
+impl Drop for Pending<'_> {
+    fn drop(&mut self) {
+        for change in self.changes.drain(..) {
+            change.into_attempt(self.call).finish(AuditResult::Unknown);
         }
     }
 }

@@ -114,7 +114,7 @@ async fn request(call: &Arc<Call>, topics: Vec<CreatableTopic>) -> Result<(), Re
     let response =
         forward::forward(call, &request, create_topics::decide, create_topics::error_response).await;
     if let Some(audit) = audit {
-        audit.finish::<CreateTopicsRequest>(call, &response);
+        audit.finish::<CreateTopicsRequest>(&response);
     }
 
     let existing = [ErrorCode::None, ErrorCode::TopicAlreadyExists].map(ErrorCode::code);
