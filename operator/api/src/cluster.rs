@@ -171,7 +171,7 @@ pub struct Authorization {
     pub enabled: Option<bool>,
     /// Principals with all permissions, for example `User:admin`.
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[schemars(length(max = 64), inner(length(max = 512), regex(pattern = "^User:[^;]*$")))]
+    #[schemars(length(max = 64), inner(length(max = 512), regex(pattern = "^(User|Group):[^;]*$")))]
     #[x_kube(merge_strategy = ListMerge::Set)]
     pub super_users: Option<Vec<String>>,
 }

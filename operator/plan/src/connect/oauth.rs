@@ -5,7 +5,7 @@
 
 use super::{Secrets, Settings, secrets};
 use crate::{Reason, Refusal, cluster::security_config::OAUTH};
-use klamm_operator_api::WorkerOAuth;
+use klamm_operator_api::{WorkerKind, WorkerOAuth};
 
 pub(super) const SECRET_FILE: &str = "oauth-client-secret";
 
@@ -16,10 +16,11 @@ pub(super) fn secret<'a>(oauth: &WorkerOAuth, all: &'a Secrets) -> Result<&'a st
     secrets::value(all, "spec.connect.oauth.clientSecretRef", &oauth.client_secret_ref)
 }
 
-pub(super) fn kafka_client(oauth: &WorkerOAuth) -> Settings {
+pub(super) fn kafka_client(oauth: &WorkerOAuth, kind: WorkerKind) -> Settings {
+    let handler = (kind == WorkerKind::Java).then(|| format!("{OAUTH}.OAuthBearerLoginCallbackHandler"));
     settings(&[
         ("sasl.jaas.config", Some(format!("{OAUTH}.OAuthBearerLoginModule required;"))),
-        ("sasl.login.callback.handler.class", Some(format!("{OAUTH}.OAuthBearerLoginCallbackHandler"))),
+        ("sasl.login.callback.handler.class", handler),
         (TOKEN_URL, Some(oauth.token_url.clone())),
         ("sasl.oauthbearer.client.credentials.client.id", Some(oauth.client_id.clone())),
         (CLIENT_SECRET, Some(secrets::reference(SECRET_FILE))),

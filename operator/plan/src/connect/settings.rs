@@ -68,7 +68,7 @@ pub(super) fn check(field: &str, config: Option<&Config>) -> Result<Settings, Re
 /// Returns the settings with which a client in a worker reaches the brokers.
 pub(crate) fn client(pool: &ValidatedPool<'_>, secrets: &Secrets) -> Result<Settings, Phase> {
     let mut settings = of_user(pool, secrets, &["sasl.", "security.", "ssl."])?;
-    settings.extend(pool.spec.oauth.iter().flat_map(super::oauth::kafka_client));
+    settings.extend(pool.spec.oauth.iter().flat_map(|client| super::oauth::kafka_client(client, pool.kind)));
     settings.insert("bootstrap.servers".to_owned(), pool.listener.bootstrap_servers.clone());
     Ok(settings)
 }

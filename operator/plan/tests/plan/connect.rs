@@ -324,3 +324,76 @@ fn a_converter_gets_the_login_only_for_the_clusters_own_registry() {
         check(json!({"schema.registry.url": other}), &[]);
     }
 }
+
+fn oauth_client() -> Value {
+    let secret = json!({"name": "db", "key": "p"});
+    json!({"tokenUrl": "https://login.example/token", "clientId": "c", "clientSecretRef": secret, "username": "robot"})
+}
+
+#[test]
+fn workers_log_in_with_oauth_and_follow_their_secret() {
+    let mut observed = pool(json!({"oauth": oauth_client(), "config": {"value.converter": "AvroConverter"}}));
+    observed.cluster.spec.authorization = from_value(json!({"enabled": true})).unwrap();
+    let registry = json!({"url": "https://b:8081", "listener": "tokens"});
+    observed.cluster.status.as_mut().unwrap().registry = from_value(registry).unwrap();
+    check_ready(settle(&mut observed), "Ready", "1 of 1");
+
+    let user = &object(&observed, Kind::User)["spec"];
+    assert_eq!(
+        [&user["username"], &user["listener"], &user["authentication"]["type"]],
+        ["robot", "tokens", "none"]
+    );
+    assert!(
+        object(&observed, Kind::StatefulSet).to_string().contains("allowed.urls=https://login.example/token")
+    );
+
+    let settings = object(&observed, Kind::ConfigMap).to_string();
+    for client in ["consumer.sasl.oauthbearer.client.credentials", "value.converter.bearer.auth"] {
+        assert!(settings.contains(&format!("{client}.client.secret=${{klammsecrets")), "{settings}");
+    }
+    assert!(!settings.contains("hunter2"));
+
+    observed.secrets.insert("db".into(), secret("p", b"rotated"));
+    assert_eq!(applied(&observed), [Kind::Secret, Kind::StatefulSet]);
+    observed.secrets.remove("db");
+    check_ready(plan(&observed), "SecretUnusable", "clientSecretRef: the Secret db does not exist");
+}
+
+#[test]
+fn a_move_to_oauth_replaces_the_workers_user() {
+    let mut observed = pool(json!({}));
+    settle(&mut observed);
+    observed.cluster.spec.connect = from_value(json!({"oauth": oauth_client()})).unwrap();
+
+    assert!(applied(&observed).is_empty());
+    assert_eq!(
+        plan(&observed).steps,
+        [Step::DeleteObject { kind: Kind::User, name: POOL.into(), uid: "u".into() }]
+    );
+
+    observed.objects.remove(&(Kind::User, POOL.to_owned()));
+    check_ready(settle(&mut observed), "Ready", "1 of 1");
+}
+
+#[test]
+fn a_connector_cannot_send_the_workers_oauth_credentials_elsewhere() {
+    let workers = pool(json!({"oauth": oauth_client()}));
+
+    for (names, is_accepted) in [
+        (&["bootstrap.servers", "sasl.jaas.config"][..], false),
+        (&["sasl.oauthbearer.token.endpoint.url"], false),
+        (&["bootstrap.servers", "sasl.oauthbearer.client.credentials.client.secret"], true),
+    ] {
+        let config =
+            Value::from_iter(names.iter().map(|name| (format!("producer.override.{name}"), "other")));
+        let mut observed = crate::connector::new(json!({"config": config}));
+        observed.cluster = Some(Arc::new(workers.cluster.clone()));
+
+        let step = klamm_plan::connector::next_step(&observed);
+        assert_eq!(
+            matches!(step, Some(klamm_plan::connector::Step::Configure { .. })),
+            is_accepted,
+            "{names:?}"
+        );
+    }
+}

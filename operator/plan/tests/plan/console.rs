@@ -267,3 +267,34 @@ fn the_console_has_its_peers_or_no_policy() {
     assert!(plan.delete.is_empty() && plan.apply.iter().all(|one| one.kind != Kind::NetworkPolicy));
     assert!(ready(&plan).starts_with("Starting"), "{plan:?}");
 }
+
+#[test]
+fn single_sign_on_uses_the_oauth_listener_and_its_registry() {
+    let secret = json!({"name": "sso", "key": "console"});
+    let fake = cluster(json!({
+        "listeners": [listener("tokens", 9094, "oauth"), listener("secure", 9093, "scram-sha-512")],
+        "authorization": {"enabled": true, "superUsers": ["Group:admins"]},
+        "config": {
+            "sasl.oauthbearer.jwks.endpoint.url": "https://login.example/keys",
+            "listener.name.tokens.sasl.oauthbearer.sub.claim.name": "email",
+        },
+        "registry": {},
+        "console": {
+            "hosts": ["kafka.example.com"],
+            "oidc": {"issuerUrl": "https://login.example", "clientId": "console", "clientSecretRef": secret},
+        },
+    }));
+
+    let template = spec_of(&fake, Kind::Deployment)["template"].to_string();
+    for expected in [
+        "--bootstrap=orders-bootstrap.shop.svc:9094",
+        "--registry=https://orders-bootstrap.shop.svc:8081",
+        "--public-url=https://kafka.example.com",
+        "klamm.oidc.client.id=console",
+        "sasl.mechanism=OAUTHBEARER",
+        "sasl.oauthbearer.sub.claim.name=email",
+        &json!({"name": "KLAMM_OIDC_CLIENT_SECRET", "valueFrom": {"secretKeyRef": secret}}).to_string(),
+    ] {
+        assert!(template.contains(expected), "no {expected} in {template}");
+    }
+}
