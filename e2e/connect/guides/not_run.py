@@ -21,6 +21,7 @@ PAGES = {
     "docs/guides/pools.md": KUBERNETES,
     "docs/guides/recovery.md": KUBERNETES,
     "docs/guides/scaling.md": KUBERNETES,
+    "docs/guides/single-sign-on.md": "needs an identity provider: test_single_sign_on.py follows it with Keycloak",
     "docs/guides/sink-bigquery.md": "needs Google's service: test_bigquery_sink.py runs it with an emulator's address",
     "docs/guides/systemd.md": "needs three machines that systemd has booted",
     "docs/guides/tenants.md": KUBERNETES,

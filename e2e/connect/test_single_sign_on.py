@@ -1,0 +1,334 @@
+"""manifests/examples/single-sign-on.yaml in `klamm up`: the console, `klamm login`, the registry and workers."""
+
+import json
+import os
+import re
+import subprocess
+from concurrent.futures import ThreadPoolExecutor
+from types import SimpleNamespace
+from urllib.parse import parse_qsl, urlsplit
+
+import pytest
+import requests
+from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
+from harness import Cluster, Process, Worker, eventually, http, klamm, ports, program, write_properties
+from harness.processes import RUNNING
+from identity_providers import GROUPS, SECRET, Keycloak, MockProvider
+from test_console_forms import ROOT, SCRIPTS, node_modules, start_console
+
+CONNECTOR = """---
+apiVersion: klamm.dev/v1alpha1
+kind: Connector
+metadata: {name: printer}
+spec: {clusterRef: {name: orders}, class: FileStreamSink, config: {topics: nothing}}
+"""
+
+
+class Company:
+    """Two brokers, so that one forwards requests. Each group owns the topics with its prefix."""
+
+    def __init__(self, folder, provider, console_port):
+        self.folder = folder
+        self.provider = provider
+        self.env = os.environ | {"XDG_CONFIG_HOME": str(folder)}
+
+        example = (ROOT / "manifests/examples/single-sign-on.yaml").read_text()
+        example = example.replace("https://login.example.com/realms/shop", provider.url)
+        (folder / "cluster.yaml").write_text(example + CONNECTOR)
+        command = [program("klamm"), "up", "-f", "cluster.yaml", "--brokers=2", "-o", "json", "--port=0"]
+        command += ["--registry-port=0", "--connect-port=0", f"--console-port={console_port}"]
+        self.process = Process(command, folder / "up.log", {"KLAMM_OIDC_CLIENT_SECRET": SECRET}, folder).start()
+
+        ready = self.process.wait_until("it is ready", lambda: re.search(r"(?m)^\{.*\}$", self.process.output()))
+        self.endpoints = json.loads(ready[0])
+        self.bootstrap = self.endpoints["bootstrap_servers"]
+        self.console = self.endpoints["console_url"]
+        self.trust = {"ssl.truststore.type": "PEM", "ssl.truststore.location": self.endpoints["ca_file"]}
+        self.client = {"security.protocol": "SASL_SSL", "sasl.mechanism": "OAUTHBEARER"} | self.trust
+
+        self.allow("Group:shop", "Describe", "--cluster")
+        for group in GROUPS.values():
+            self.allow(f"Group:{group}", "All", f"--topic={group}.", "--pattern=prefixed")
+            self.admin("topics", "create", f"{group}.orders")
+            self.admin("schemas", "register", f"{group}.prices-value", "-", "--type=avro", stdin='"int"')
+
+    def admin(self, *arguments, **options):
+        settings = self.endpoints["users"]["admin"]["client_properties"]
+        return klamm(*arguments, "-b", self.bootstrap, "--command-config", settings, **options)
+
+    def allow(self, principal, operation, *resource):
+        self.admin("acls", "add", "--allow-principal", principal, "--operation", operation, *resource)
+
+    def klamm(self, *arguments, **options):
+        return klamm(*arguments, env=self.env, **options)
+
+    def refusal(self, *arguments, **options):
+        result = self.klamm(*arguments, check=False, **options)
+        assert result.returncode == 1, result
+        return result.stderr
+
+    def add_profile(self, name):
+        settings = {"klamm.oidc.issuer.url": self.provider.url, "klamm.oidc.client.id": "klamm-cli"}
+        settings |= self.client | {"schema.registry.url": self.endpoints["registry_url"]}
+        file = write_properties(self.folder / "sso.properties", settings)
+        self.klamm("profiles", "add", name, "-b", self.bootstrap, "--command-config", file, "--use")
+
+
+@pytest.fixture(scope="module")
+def shared_company(tmp_path_factory):
+    company = Company(tmp_path_factory.mktemp("company"), MockProvider(), *ports(1))
+    RUNNING.remove(company.process)
+    yield company
+    company.process.stop()
+
+
+@pytest.fixture
+def company(shared_company):
+    shared_company.provider.reset()
+    return shared_company
+
+
+class Person(requests.Session):
+    def __init__(self, company):
+        super().__init__()
+        self.trust_env = False
+        self.company = company
+
+    def open(self, address, **options):
+        url = self.company.console + address if address.startswith("/") else address
+        return self.get(url, allow_redirects=False, **options)
+
+    def visit_provider(self, after="/topics"):
+        """Returns the address of the callback."""
+        return self.company.provider.authorize(self.open("/login/start", params={"next": after}).headers["location"])
+
+    def log_in(self):
+        answer = self.open(self.visit_provider())
+        assert answer.headers.get("location") == "/topics", answer.text
+        return self
+
+    def is_logged_in(self):
+        return not self.open("/topics").headers.get("location", "").startswith("/login")
+
+    def check_refused(self, callback, reason):
+        answer = self.open(callback)
+        assert answer.status_code == 401 and reason in answer.text, answer.text
+        assert not self.is_logged_in()
+
+
+def test_the_console_acts_with_the_token_of_the_person(company):
+    ann = Person(company).log_in()
+    for page in ("/topics", "/schemas"):
+        text = ann.open(page).text
+        assert "shop." in text and "pay." not in text, text
+    assert "printer" in ann.open("/connectors").text
+
+    cookies = ann.cookies.copy()
+    target = ann.post(f"{company.console}/logout", allow_redirects=False).headers["location"]
+    assert target.startswith(f"{company.provider.url}/end_session?id_token_hint=ey")
+    ann.cookies = cookies
+    assert not ann.is_logged_in()
+
+
+def test_a_login_needs_the_state_and_the_code_of_its_own_browser(company):
+    ann = Person(company)
+    of_other = Person(company).visit_provider()
+    ann.check_refused(of_other, "not started in this browser")
+
+    code, _, state = ann.visit_provider().partition("&")
+    for callback in (of_other, code, f"{code}&{state}x"):
+        ann.check_refused(callback, "not started in this browser")
+    ann.check_refused(f"{of_other.partition('&')[0]}&{state}", "invalid_grant")
+    ann.check_refused(f"/login/callback?error=access_denied&{state}", "access_denied")
+
+    assert [ann.open(f"{code}&{state}").status_code for _ in range(2)] == [303, 401]
+
+
+@pytest.mark.parametrize(
+    ("part", "value", "reason"),
+    [
+        ("id_claims", {"nonce": "other"}, "claim nonce"),
+        ("id_claims", {"nonce": None}, "claim nonce"),
+        ("id_claims", {"aud": "other"}, "claim aud"),
+        ("id_claims", {"aud": ["klamm-console", "other"], "azp": "other"}, "claim azp"),
+        ("id_claims", {"iss": "other"}, "claim iss"),
+        ("id_claims", {"iat": 1, "exp": 2}, "expired"),
+        ("id_key", Ed25519PrivateKey.generate(), "signature"),
+        ("access_claims", {"aud": "other"}, "does not accept your token"),
+    ],
+)
+def test_a_wrong_token_logs_nobody_in(company, part, value, reason):
+    setattr(company.provider, part, value)
+    ann = Person(company)
+    ann.check_refused(ann.visit_provider(), reason)
+
+
+def test_no_request_chooses_a_redirect_address(company):
+    ann = Person(company)
+    headers = {"Host": "other.localhost", "X-Forwarded-Host": "other.localhost"}
+    target = ann.open("/login/start?redirect_uri=http://other.localhost", headers=headers).headers["location"]
+    assert dict(parse_qsl(urlsplit(target).query))["redirect_uri"] == f"{company.console}/login/callback"
+
+    # The provider has issued this code for another address.
+    target = ann.open("/login/start").headers["location"].replace("callback", "elsewhere")
+    ann.check_refused(company.provider.authorize(target).replace("elsewhere", "callback"), "invalid_grant")
+
+    for after in ("http://other.localhost", "//other.localhost", "/\\other.localhost", "/" + "long" * 1000):
+        assert ann.open(ann.visit_provider(after)).headers["location"] == "/"
+
+
+def test_a_console_behind_a_proxy_names_its_public_address(company, tmp_path):
+    settings = company.client | {"klamm.oidc.issuer.url": company.provider.url, "klamm.oidc.client.id": "klamm-console"}
+    options = ["--public-url=https://kafka.localhost", "--base-path=/tools"]
+    options.append(f"--command-config={write_properties(tmp_path / 'console.properties', settings)}")
+    url = start_console(tmp_path, SimpleNamespace(bootstrap=company.bootstrap, registry=""), [], options)
+
+    started = Person(company).open(f"{url}/tools/login/start?next=/topics").headers
+    callback, _, query = company.provider.authorize(started["location"]).partition("?")
+    assert started["location"].startswith(company.provider.url)
+    assert callback == "https://kafka.localhost/tools/login/callback"
+
+    cookie = {"Cookie": started["set-cookie"].partition(";")[0]}
+    finished = Person(company).open(f"{url}/login/callback?{query}", headers=cookie).headers
+    assert finished["location"] == "/tools/topics"
+    assert finished["set-cookie"].count("Path=/tools; HttpOnly; SameSite=Lax; Secure") == 2
+
+
+def test_a_session_outlasts_an_outage_of_the_provider_and_ends_with_its_refusal(company):
+    company.provider.expires_in = 0
+    ann = Person(company).log_in()
+    with ThreadPoolExecutor() as pool:
+        assert all("shop.prices" in page.text for page in pool.map(ann.open, ["/schemas"] * 5))
+
+    company.provider.is_down = True
+    assert "identity provider does not answer" in ann.open("/schemas").text
+    company.provider.is_down = False
+    assert "shop.prices" in ann.open("/schemas").text
+
+    eventually("the session ends", lambda: company.provider.refresh_tokens.clear() or not ann.is_logged_in())
+
+
+def test_a_profile_keeps_renews_and_revokes_its_token(company):
+    company.add_profile("work")
+    assert "klamm login --profile work" in company.refusal("topics")
+
+    company.provider.expires_in = 0
+    assert company.klamm("login").stdout == "logged in to work as ann\n"
+    file = company.folder / "klamm/profiles/work.tokens"
+    assert file.stat().st_mode & 0o777 == 0o600
+    with ThreadPoolExecutor() as pool:
+        for result in pool.map(company.klamm, ["topics", "schemas"] * 3):
+            assert "shop." in result.stdout and "pay." not in result.stdout
+
+    company.klamm("profiles", "add", "work", "--set", f"klamm.oidc.issuer.url={MockProvider().url}")
+    assert "not logged in" in company.refusal("topics")
+    company.add_profile("work")
+
+    copy = file.read_text()
+    company.klamm("logout")
+    assert "not logged in" in company.refusal("topics")
+    file.write_text(copy)
+    assert "has ended; run `klamm login" in company.refusal("topics")
+
+
+def test_groups_count_at_each_broker_and_its_registry(company):
+    company.provider.user = "bob"
+    company.add_profile("bob")
+    company.klamm("login")
+
+    for number, broker in enumerate(company.bootstrap.split(",")):
+        company.klamm("profiles", "add", "bob", "-b", broker)
+        company.klamm("topics", "create", f"pay.{number}")
+        assert "AUTHORIZATION_FAILED" in company.refusal("topics", "create", f"shop.{number}")
+
+        schema = ["-", "--type=avro", "--registry", company.endpoints["registry_urls"][number]]
+        company.klamm("schemas", "register", f"pay.{number}-value", *schema, stdin='"int"')
+        assert "denied" in company.refusal("schemas", "register", f"shop.{number}-value", *schema, stdin='"int"')
+
+
+def check_worker(company, folder):
+    """It has the settings that the operator derives from spec.connect.oauth."""
+    company.allow("User:service-account-klamm-connect", "All", "--topic=lines")
+    company.admin("topics", "create", "lines")
+
+    url = f"{company.provider.url}/protocol/openid-connect/token"
+    credentials = {"client.id": "klamm-connect", "client.secret": SECRET}
+    kafka = company.client | {"sasl.oauthbearer.token.endpoint.url": url}
+    kafka |= prefixed("sasl.oauthbearer.client.credentials.", credentials)
+    registry = prefixed("bearer.auth.", credentials | {"credentials.source": "OAUTHBEARER", "issuer.endpoint.url": url})
+    registry |= prefixed("schema.registry.", company.trust | {"url": company.endpoints["registry_url"]})
+
+    (folder / "lines").write_text("first line\n")
+    source = {"name": "lines", "connector.class": "FileStreamSource", "file": folder / "lines", "topic": "lines"}
+    source |= {"value.converter": "io.confluent.connect.avro.AvroConverter"} | prefixed("value.converter.", registry)
+    Worker(
+        folder / "worker", company, [source], kafka | prefixed("producer.", kafka) | prefixed("admin.", kafka)
+    ).start()
+
+    assert "first line" in company.admin("consume", "lines", "--from-beginning", "--max=1", timeout=120).stdout
+    file = write_properties(folder / "registry.properties", registry)
+    assert "lines-value" in klamm("schemas", "--command-config", file).stdout
+
+
+def prefixed(prefix, settings):
+    return {prefix + name: value for name, value in settings.items()}
+
+
+def test_client_credentials_serve_a_source_and_its_converter(company, tmp_path):
+    check_worker(company, tmp_path)
+
+
+def test_a_broker_is_ready_only_with_the_keys_of_the_issuer(tmp_path):
+    provider = MockProvider()
+    provider.is_down = True
+    settings = {
+        "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,CLIENTS:SASL_PLAINTEXT",
+        "inter.broker.listener.name": "PLAINTEXT",
+        "sasl.enabled.mechanisms": "OAUTHBEARER",
+        "sasl.oauthbearer.jwks.endpoint.url": f"{provider.url}/certs",
+        "sasl.oauthbearer.expected.issuer": provider.url,
+    }
+    cluster = Cluster(tmp_path, settings=settings)
+    cluster.nodes[0].add_listeners(f"CLIENTS://127.0.0.1:{ports(1)[0]}")
+    cluster.start()
+
+    def doctor():
+        return klamm("doctor", "-b", cluster.bootstrap, "-o", "json", check=False).stdout
+
+    eventually("it names the keys", lambda: "CLIENTS has no keys" in http("GET", f"{cluster.http[0]}/readyz")[1])
+    eventually("the doctor has the error", lambda: "503 Service Unavailable" in doctor())
+
+    provider.is_down = False
+    eventually("it is ready", lambda: http("GET", f"{cluster.http[0]}/readyz")[0] == 200)
+    assert "503 Service Unavailable" not in doctor()
+
+
+@pytest.mark.long
+def test_two_people_log_in_at_keycloak_in_a_browser(tmp_path):
+    [port] = ports(1)
+    token_seconds = 20
+    keycloak = Keycloak(tmp_path, f"http://localhost:{port}", token_seconds).start()
+    company = Company(tmp_path, keycloak, port)
+
+    company.add_profile("work")
+    login = Process([program("klamm"), "login"], tmp_path / "login.log", company.env).start()
+    device_url = login.wait_until("it has a code", lambda: re.search(r"Open (\S+) and", login.output()))[1]
+
+    given = {"url": company.console, "deviceUrl": device_url, "tokenSeconds": token_seconds}
+    env = os.environ | {"NODE_PATH": str(node_modules())}
+    subprocess.run(["node", SCRIPTS / "single-sign-on.js", json.dumps(given)], env=env, check=True)
+
+    # The first token of the command line has expired by now.
+    assert login.wait() == 0 and "as bob" in login.output()
+    topics = company.klamm("topics").stdout
+    assert "pay.new" in topics and "shop." not in topics
+    assert "shop.new" in company.admin("timeline", "--user", "ann").stdout
+
+    file = tmp_path / "klamm/profiles/work.tokens"
+    copy = json.loads(file.read_text())
+    company.klamm("logout")
+    file.write_text(json.dumps(copy | {"renew_at_millis": 0}))
+    assert "has ended" in company.refusal("topics")
+
+    check_worker(company, tmp_path)
+    company.process.stop()
