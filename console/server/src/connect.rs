@@ -1,6 +1,6 @@
 //! The REST API of Kafka Connect.
 //!
-//! A worker usually has no logins, so the console would lend its access to everybody. It therefore asks the brokers
+//! A worker may have no logins, and then the console would lend its access to everybody. It therefore asks the brokers
 //! for the user's rights on the cluster first.
 
 use crate::{
@@ -58,8 +58,8 @@ pub async fn open(visit: &Visit, needed: Operation) -> Result<Vec<Worker>, Probl
 fn worker(visit: &Visit, pool: &Pool, credentials: Option<Credentials>, shows_details: bool) -> Worker {
     let settings = visit.settings();
 
-    // the password of a Kafka user does not travel in the clear to a service that may not need it
-    let credentials = credentials.filter(|_| pool.url.has_tls());
+    // the password of a Kafka user travels in the clear only to a worker that asks for it
+    let url = pool.url.clone().or_credentials(credentials.as_ref().filter(|_| pool.url.has_tls()));
 
     let rules = Rules {
         tls: Some(settings.http_tls.clone()),
@@ -68,6 +68,6 @@ fn worker(visit: &Visit, pool: &Pool, credentials: Option<Credentials>, shows_de
         ..Rules::default()
     };
     let options = Options { rules, read_max: settings.client.timeout, write_max: CHANGE_MAX };
-    let client = Client::new(vec![pool.url.clone().or_credentials(credentials.as_ref())], options);
+    let client = Client::new(vec![url], options).with_credentials(credentials);
     Worker { client, is_expected: pool.is_expected, shows_details }
 }

@@ -99,7 +99,7 @@ pub(super) fn workers(pool: &ValidatedPool<'_>, observed: &Observed, client: &Se
     ]
 }
 
-/// The REST API has no TLS, and often no authentication. So only the workers, the operator and the console may reach it.
+/// The REST API has no TLS and may be open, so only the workers, the operator and the console may reach it.
 fn network_policy(pool: &ValidatedPool<'_>, observed: &Observed) -> Value {
     let workers = json!({ "matchLabels": pool.names.selector(pool.kind) });
     let operator = peers::operator_peer(&observed.defaults.namespace);

@@ -115,7 +115,10 @@ pub fn revived_access(image: &Image, now: Wall) -> Vec<String> {
         return Vec::new();
     }
 
-    let has_expired = |record: &Record| matches!(record, Record::DelegationToken(token) if token_lifetime(token, now).is_none());
+    let has_expired = |record: &Record| match record {
+        Record::DelegationToken(token) => token_lifetime(token, now).is_none(),
+        _ => false,
+    };
     let records = image.security().to_records().filter(|record| !has_expired(record));
     let present: BTreeSet<String> = records.filter_map(|record| Some(Access::of(&record)?.key)).collect();
 

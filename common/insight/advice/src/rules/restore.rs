@@ -34,8 +34,8 @@ pub(super) const REVIVED: Rule = Rule {
         severity: Warning,
         minutes: 1,
         query: None,
-        runbook: "`klamm cluster restore-status` lists them. [Revoke or confirm](../guides/security.md#after-a-restore) \
-                  each.",
+        runbook: "`klamm cluster restore-status` lists them. \
+                  [Revoke or confirm](../guides/security.md#after-a-restore) each.",
     }],
     check: revived,
 };
