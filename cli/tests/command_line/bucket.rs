@@ -30,9 +30,11 @@ fn connector(class: &str) -> String {
     format!("kind: Connector\nmetadata: {{name: reader}}\nspec: {{{spec}}}")
 }
 
-fn table(port: u16) -> Value {
+fn table(home: &Home, port: u16) -> Value {
     let (mut stream, mut answer) = (TcpStream::connect(("127.0.0.1", port)).unwrap(), String::new());
-    stream.write_all(b"GET /tables/small-table-sales HTTP/1.0\r\n\r\n").unwrap();
+    let token = fs::read_to_string(home.path.join(".klamm/small/connect.token")).unwrap();
+    write!(stream, "GET /tables/small-table-sales HTTP/1.0\r\nAuthorization: Bearer {token}\r\n\r\n")
+        .unwrap();
     stream.read_to_string(&mut answer).unwrap();
     serde_json::from_str(answer.split_once("\r\n\r\n").unwrap().1).unwrap()
 }
@@ -53,7 +55,7 @@ fn a_connector_fills_a_table_without_java() {
     assert!(ready.contains(&format!("Its Connect worker is at http://localhost:{port}\n")), "{output:?}");
     let admin = "--command-config .klamm/small/client.properties";
     home.succeed(&format!("produce sales --schema sales-value {admin}"), b"{\"id\":3}\n");
-    wait_for("the rows of the file and of the schema", || table(port)["rows"] == 3);
+    wait_for("the rows of the file and of the schema", || table(&home, port)["rows"] == 3);
     assert!(home.path.join("lake/tables/sales/_delta_log").is_dir());
 }
 

@@ -2,7 +2,7 @@
 
 #![allow(clippy::unwrap_used)] // everything here is a test
 
-use klamm_connect_client::{Client, Error, Expand, Options, Settings, Target, optional};
+use klamm_connect_client::{Client, Credentials, Error, Expand, Options, Settings, Target, optional};
 use klamm_http::{
     client::{BaseUrl, Rules},
     server::{Body, Handler, Mode, Response, Server, Socket},
@@ -67,6 +67,18 @@ async fn changes_have_their_routes() {
         assert!(matches!(client.reset_offsets(name).await, Err(Error::Invalid(_))), "{name}");
     }
     assert!(requests.is_empty());
+}
+
+#[tokio::test]
+async fn credentials_go_only_to_a_worker_that_asks() {
+    for (status, count) in [(200, 2), (403, 2), (401, 3)] {
+        let (client, requests) = answering(status, "").await;
+        let client = client.with_credentials(Some(Credentials::Basic("ann:tea".to_owned())));
+        for _ in 0..2 {
+            assert_eq!(client.delete("a").await.is_ok(), status == 200);
+        }
+        assert_eq!((requests.len(), client.has_unused_login()), (count, status != 401));
+    }
 }
 
 #[tokio::test]

@@ -15,6 +15,7 @@ mod damage;
 mod grey;
 mod groups;
 mod machine;
+mod open_access;
 mod outages;
 mod patient;
 mod prometheus;
@@ -71,6 +72,8 @@ fn each_rule_has_a_cluster_that_triggers_it() {
         damage::TRUNCATED,
         security::CERTIFICATE,
         security::DENIED,
+        open_access::REVIVED,
+        open_access::WORKER,
         security::OAUTH,
         groups::TROUBLED,
         groups::REMEMBERED,

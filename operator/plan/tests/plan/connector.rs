@@ -323,3 +323,26 @@ fn a_connector_runs_only_with_tasks_that_make_progress() {
         assert_eq!(instance.progress(TargetState::Running, |job| job.state), expected);
     }
 }
+
+#[test]
+fn a_masked_secret_is_sent_again_only_if_it_has_changed() {
+    use klamm_plan::{connect::Settings, connector::Goal};
+    use klamm_security::redaction::{HIDDEN, mask_with_digest};
+
+    let settings = |value: &str| Settings::from([("password".to_owned(), value.to_owned())]);
+    let mask = mask_with_digest("old");
+    for (shown, wanted, steps) in
+        [("old", "old", 0), (&mask, "old", 0), (&mask, "new", 1), (HIDDEN, "old", 1)]
+    {
+        let instance = Instance { settings: settings(shown), ..Instance::default() };
+        let wanted = settings(wanted);
+        let goal = Goal {
+            settings: Some(&wanted),
+            state: TargetState::Running,
+            must_send_state: false,
+            restart: None,
+            offsets: None,
+        };
+        assert_eq!(instance.steps(goal).len(), steps, "{shown}");
+    }
+}

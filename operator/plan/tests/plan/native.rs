@@ -7,7 +7,7 @@ use klamm_operator_api::{
 };
 use klamm_plan::{
     Kind,
-    connect::{Observed, Step, Worker, plan},
+    connect::{Observed, PoolNames, Step, Worker, plan, rest_token},
 };
 use serde_json::{Value, from_value, json};
 
@@ -42,6 +42,47 @@ fn deleted(observed: &Observed) -> Vec<String> {
     plan(observed).steps.into_iter().filter_map(name).collect()
 }
 
+const NATIVE: &str = "orders-connect-native";
+
+/// Leaves a native pool like one that b3454a48 has created.
+fn settle_as_released(observed: &mut Observed) {
+    settle(observed);
+    observed.objects.get_mut(&(Kind::StatefulSet, NATIVE.to_owned())).unwrap().metadata.annotations = None;
+}
+
+#[test]
+fn only_new_pools_with_users_authenticate_by_default() {
+    let on = "klamm.rest.authentication=kafka\n";
+    let config = |value| json!({"native": {"config": {"klamm.rest.authentication": value}}});
+    for (spec, is_new, console, expected) in [
+        (json!({"native": {}}), true, None, Some(on)),
+        (json!({"native": {}}), true, Some("tokens"), Some("klamm.rest.client.bootstrap.servers=b\\:9094\n")),
+        (json!({"native": {}}), true, Some("plain"), None),
+        (json!({"native": {}, "listener": "plain"}), true, None, None),
+        (json!({"native": {}}), false, None, None),
+        (config("kafka"), false, None, Some("klamm.rest.token.file=/run/klamm/secrets/rest-token\n")),
+        (config("none"), true, None, None),
+    ] {
+        let mut observed = Observed { console_listener: console.map(str::to_owned), ..pools(spec) };
+        if !is_new {
+            settle_as_released(&mut observed);
+        }
+        settle(&mut observed);
+
+        let files = &observed.objects[&(Kind::ConfigMap, NATIVE.to_owned())].content["data"];
+        let file = files["worker.properties"].as_str().unwrap();
+        assert_eq!(file.contains(on), expected.is_some(), "{file}");
+        assert!(expected.is_none_or(|line| file.contains(line)), "{file}");
+
+        observed.fresh_token = "second".into();
+        settle(&mut observed);
+        assert_eq!(
+            rest_token(&observed.secrets, &PoolNames::of(&observed.cluster)).unwrap().expose(),
+            "first"
+        );
+    }
+}
+
 /// A change of the Java pool's files restarts the workers of each existing Cluster.
 #[test]
 #[expect(clippy::disallowed_methods, reason = "the test reads the golden files, and writes them on request")]
@@ -49,6 +90,7 @@ fn pools_match_the_golden_files() {
     let mut observed = pools(json!({"replicas": 1, "native": {}}));
     observed.cluster.spec.bucket =
         from_value(json!({"url": "s3://acme", "secretRef": {"name": "s3"}})).unwrap();
+    settle_as_released(&mut observed);
     let status = settle(&mut observed).status.unwrap();
     assert_eq!((status.ready_replicas, status.native.unwrap().ready_replicas), (2, 1));
     for name in ["orders-connect", "orders-connect-native"] {

@@ -1,0 +1,128 @@
+"""Deleted users lose their sessions, and a restore names those that it brings back."""
+
+import base64
+import hashlib
+import hmac
+import select
+import socket
+import struct
+import time
+from datetime import UTC, datetime
+
+from harness.processes import eventually
+from secured import Secured, basic
+
+METADATA, SASL_HANDSHAKE, SASL_AUTHENTICATE, CREATE_TOKEN = 3, 17, 36, 38
+
+
+def text(value):
+    return struct.pack(">h", len(value)) + value.encode()
+
+
+def take(data, width):
+    """Splits off a field whose length has `width` bytes."""
+    end = width + max(int.from_bytes(data[:width], signed=True), 0)
+    return data[width:end], data[end:]
+
+
+class Session:
+    """One connection with SCRAM-SHA-512. A client library would replace it without a sign."""
+
+    def __init__(self, port, user, password=None, client_id="app", extension=""):
+        self.socket = socket.create_connection(("127.0.0.1", port), timeout=60)
+        self.client_id = client_id
+        self.ask(SASL_HANDSHAKE, 1, text("SCRAM-SHA-512"))
+
+        first = f"n={user},r=nonce{extension}"
+        challenge = self.authenticate(f"n,,{first}")
+        nonce, salt, rounds = (part[2:] for part in challenge.split(","))
+        password = (password or f"{user}-password").encode()
+        salted = hashlib.pbkdf2_hmac("sha512", password, base64.b64decode(salt), int(rounds))
+
+        key = hmac.digest(salted, b"Client Key", "sha512")
+        last = f"c=biws,r={nonce}"
+        signature = hmac.digest(hashlib.sha512(key).digest(), f"{first},{challenge},{last}".encode(), "sha512")
+        proof = bytes(one ^ other for one, other in zip(key, signature, strict=True))
+        self.authenticate(f"{last},p={base64.b64encode(proof).decode()}")
+        self.ask(METADATA, 1, bytes(4))
+
+    def ask(self, key, version, body):
+        request = struct.pack(">hhi", key, version, 0) + text(self.client_id) + body
+        self.socket.sendall(len(request).to_bytes(4) + request)
+        with self.socket.makefile("rb") as stream:
+            return stream.read(int.from_bytes(stream.read(4)))[4:]
+
+    def authenticate(self, message):
+        answer = self.ask(SASL_AUTHENTICATE, 0, len(message).to_bytes(4) + message.encode())
+        assert answer[:2] == bytes(2), answer
+        return take(take(answer[2:], 2)[1], 4)[0].decode()
+
+    def create_token(self):
+        answer = self.ask(CREATE_TOKEN, 1, struct.pack(">iq", 0, -1))
+        assert answer[:2] == bytes(2), answer
+        after_owner = take(take(answer[2:], 2)[1], 2)[1]
+        token_id, rest = take(after_owner[3 * 8 :], 2)
+        return token_id.decode(), base64.b64encode(take(rest, 4)[0]).decode()
+
+    def has_ended(self):
+        return bool(select.select([self.socket], [], [], 0)[0])
+
+
+def test_only_a_lasting_deletion_ends_sessions():
+    with Secured() as cluster:
+        cluster.up("--set=delegation.token.secret.key=key")
+        port = cluster.port("BROKERS")
+        rights = {"leaver": "Describe", "changed": None, "recreated": None, "node": "ClusterAction"}
+        logins = {name: cluster.add_user(name, right) for name, right in rights.items()}
+
+        sessions = {name: Session(port, name) for name in rights}
+        sessions["between nodes"] = Session(port, "node", client_id="broker-7")
+        sessions["named like a node"] = Session(port, "leaver", client_id="broker-7")
+        tokens = {name: sessions[name].create_token() for name in ["leaver", "recreated"]}
+        for name, token in tokens.items():
+            sessions[f"token of {name}"] = Session(port, *token, extension=",tokenauth=true")
+
+        def at_worker():
+            return [cluster.call(one, "GET", "/connectors")[0] for one in [logins["leaver"], basic(*tokens["leaver"])]]
+
+        assert at_worker() == [200, 200]
+        cluster.admin("users set changed")
+        cluster.admin("users delete recreated")
+        cluster.add_user("recreated")
+        cluster.admin("users delete node")
+        began = time.monotonic()
+        cluster.admin("users delete leaver")
+
+        eventually("the idle session ends", sessions["leaver"].has_ended)
+        assert time.monotonic() - began >= 30
+        eventually("the token's session ends", sessions["token of leaver"].has_ended)
+
+        ended = {name for name, session in sessions.items() if session.has_ended()}
+        assert ended == {"leaver", "node", "named like a node", "token of leaver"}
+        assert at_worker() == [401, 401]
+
+
+def test_a_restore_names_revoked_access_until_it_is_revoked_again():
+    revocations = {
+        "users delete leaver": "user leaver was deleted later",
+        "users set changed": "user changed had its password set again later",
+        "acls delete --allow-principal=User:kept --cluster --operation=Alter": "Allow Alter on Cluster",
+        "acls add --deny-principal=User:kept --topic=orders --operation=Read": "Deny Read on Topic orders",
+    }
+    with Secured() as source:
+        source.up("--bucket=lake", "--no-console")
+        for name, right in [("leaver", None), ("changed", None), ("kept", "Alter")]:
+            source.add_user(name, right)
+        source.down()
+
+        before = datetime.now(UTC).strftime("%FT%T.%f")[:-3] + "Z"
+        source.up("--no-console")
+        for command in revocations:
+            source.admin(command)
+
+    with Secured("second") as restored:
+        assert "revoked access is back" in restored.up("--restore-from=lake", f"--restore-time={before}")
+        for command, description in revocations.items():
+            assert description in restored.admin("doctor --seconds=0 -o json")
+            restored.admin(command)
+        eventually("nothing is left", lambda: "revoked" not in restored.admin("cluster restore-status"))
