@@ -1,5 +1,5 @@
 # A tag such as v0.1.0 publishes the images and the chart in the container registry of the repository's owner, and the
-# archives, wheels and manifests as a release.
+# archives, wheels and manifests as a release. Sigstore signs them with this workflow's identity (SECURITY.md).
 name: Release
 
 on:
@@ -29,8 +29,11 @@ jobs:
     needs: names
     uses: ./.github/workflows/test.yaml
 
+  advisories:
+    uses: ./.github/workflows/advisories.yaml
+
   build:
-    needs: [names, test]
+    needs: [names, test, advisories]
     strategy:
       matrix:
         include:
@@ -114,7 +117,7 @@ jobs:
   publish:
     needs: [names, build, development]
     runs-on: ubuntu-24.04
-    permissions: {contents: write, packages: write}
+    permissions: {contents: write, packages: write, id-token: write}
     env:
       VERSION: ${{ needs.names.outputs.version }}
       REGISTRY: ${{ needs.names.outputs.registry }}
@@ -124,13 +127,23 @@ jobs:
       with: {persist-credentials: false}
     - uses: actions/download-artifact@v4
       with: {pattern: archive-*, path: release, merge-multiple: true}
-    - name: Join the images of both architectures
+    - uses: sigstore/cosign-installer@v3
+    - uses: anchore/sbom-action/download-syft@v0
+    - name: Join the images of both architectures, sign them, and write the SBOMs
       run: |
         docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$GH_TOKEN"
         for name in broker broker-gssapi connect operator worker; do
           image=$REGISTRY/klamm-$name:$VERSION
           docker buildx imagetools create --tag "$image" "$image-amd64" "$image-arm64"
+          digest=$(docker buildx imagetools inspect "$image" --format '{{json .Manifest}}' | jq -r .digest)
+          cosign sign --yes --recursive "$REGISTRY/klamm-$name@$digest"
+          for architecture in amd64 arm64; do
+            syft scan "registry:$image" --platform "linux/$architecture" \
+              --output "spdx-json=release/image-$name-$architecture.spdx.json"
+          done
         done
+        syft scan file:Cargo.lock --source-name klamm --source-version "$VERSION" \
+          --output spdx-json=release/crates.spdx.json
     - name: Publish the chart and the manifests with this registry
       run: |
         placeholder=$(sed -n 's/^  registry: //p' charts/klamm/values.yaml)
@@ -139,5 +152,7 @@ jobs:
         helm package charts/klamm --destination release
         helm registry login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$GH_TOKEN"
         helm push "release/klamm-$VERSION.tgz" "oci://$REGISTRY/charts"
+        cosign sign --yes "$REGISTRY/charts/klamm:$VERSION"
         (cd release && sha256sum -- * >../SHA256SUMS)
-        gh release create "$GITHUB_REF_NAME" --verify-tag --generate-notes release/* SHA256SUMS
+        cosign sign-blob --yes --bundle SHA256SUMS.bundle SHA256SUMS
+        gh release create "$GITHUB_REF_NAME" --verify-tag --generate-notes release/* SHA256SUMS SHA256SUMS.bundle
