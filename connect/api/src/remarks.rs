@@ -118,6 +118,11 @@ impl Remarks {
         self.record_incident(&format!("{}{subject}", drift_prefix(scope)), problem, remedy);
     }
 
+    #[must_use]
+    pub fn has_drift(&self, scope: &str, subject: &str) -> bool {
+        self.read().damage.incidents.contains_key(&format!("{}{subject}", drift_prefix(scope)))
+    }
+
     pub fn clear_drift(&self, scope: &str) {
         let prefix = drift_prefix(scope);
 

@@ -4,104 +4,121 @@ use crate::{
     Config, TableName, coverage,
     settings::{IGNORES_DROPPED_PARTITIONS, SKIPPED},
 };
-use klamm_connect_api::{Remarks, keys::REREAD};
-use klamm_connect_core::Problem;
+use klamm_connect_api::Remarks;
+use klamm_connect_core::{Problem, evolution::ColumnChange};
 
-/// Why existing rows have other values under a column's name than their records say.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Alteration {
-    Replaced,
-    Filled,
-    Converted,
-    Relabelled,
-    Renamed {
-        from: String,
-    },
-    /// Sinks derive the values from the schema of the next row that they read. But a table can stay idle, partitions
-    /// are read in any order, and not every destination can express every default.
-    Declared,
-}
+pub const REPLACED: &str = "it has replaced another table of that name";
+pub const RETURNED: &str = "it was not captured for a while";
+pub const GAINED_KEY: &str = "it has gained a key";
+pub(crate) const CASCADED: &str = "a foreign key may have cascaded to it";
+const REKEYED: &str = "its key has changed";
 
-/// Returns true if the table must get a new snapshot. Otherwise it records an incident for each column.
+const MISSED_DELETES: &str = "missed deletes";
+const OTHER_CONSUMERS: &str = "Other consumers of its topic must remove such rows themselves.";
+
+/// Returns the cause if the table must get a resync. Otherwise it records an incident for each column.
 /// Fails if a hidden column was renamed to a name that the settings would publish.
 pub fn reread_or_report(
     config: &Config,
     remarks: &Remarks,
     table: &TableName,
-    columns: &[(String, Alteration)],
-) -> Result<bool, Problem> {
+    columns: &[(String, ColumnChange)],
+) -> Result<Option<String>, Problem> {
     // This comes first, because a snapshot for any column would publish all values of one that has escaped its mask.
-    for (column, alteration) in columns {
-        if let Alteration::Renamed { from } = alteration {
+    for (column, change) in columns {
+        if let ColumnChange::Renamed { from } = change {
             coverage::check_former_name(config, table, column, &format!("{table}.{from}"))?;
         }
     }
 
-    for (column, alteration) in columns {
-        if !config.needs_column(table, column)? {
+    for (column, change) in columns {
+        let is_sent = *change == ColumnChange::Rekeyed || config.needs_column(table, column)?;
+        if !is_sent {
             continue;
         }
-        if config.settings.flag(&REREAD) && config.wants_snapshot(table)? {
-            return Ok(true);
+        if config.rereads(table)? {
+            let is_rekeyed = columns.iter().any(|(_, change)| *change == ColumnChange::Rekeyed);
+            return Ok(Some(if is_rekeyed {
+                REKEYED.to_owned()
+            } else {
+                format!("its column {column} was altered")
+            }));
         }
 
-        let cause = match alteration {
-            Alteration::Replaced => "has replaced an earlier column of that name",
-            Alteration::Filled => "was added with values that differ from the default in its schema",
-            Alteration::Converted => "was converted to another type",
-            Alteration::Relabelled => "has an enum value that was renamed",
+        let cause = match change {
+            ColumnChange::Replaced => "has replaced an earlier column of that name",
+            ColumnChange::Filled => "was added with values that differ from the default in its schema",
+            ColumnChange::Converted => "was converted, or has an enum value that was renamed",
+            ColumnChange::Rekeyed => "has joined or left the key",
             // Sinks see these, and report what they cannot follow.
-            Alteration::Renamed { .. } | Alteration::Declared => continue,
+            ColumnChange::Renamed { .. } | ColumnChange::Declared => continue,
         };
-        remarks.record_incident(
-            &format!("altered {table}.{column}"),
-            format!("copies of {table} may differ, because ALTER TABLE writes no change events: `{column}` {cause}"),
-            "Start the connector once with snapshot.mode=always to send all rows again. With \
-             klamm.reread.on.alter=true it takes that table's snapshot by itself the next time, unless snapshot.mode \
-             or snapshot.include.collection.list rules that out.",
+        report_drift(
+            config,
+            remarks,
+            &table.to_string(),
+            &format!("altered {column}"),
+            format!(
+                "copies of {table} may differ, because ALTER TABLE writes no change events: `{column}` {cause}"
+            ),
+            "With klamm.reread.on.alter=true the connector does that by itself the next time, unless snapshot.mode or \
+             snapshot.include.collection.list rules that out.",
         );
     }
-    Ok(false)
+    Ok(None)
 }
 
 /// For a table that has taken the name of another. Returns true if a truncate event must precede its rows, and
 /// otherwise records an incident. `has_all_rows` says that the log or a snapshot will bring all of them.
-#[must_use]
-pub fn truncate_or_report(config: &Config, remarks: &Remarks, table: &TableName, has_all_rows: bool) -> bool {
-    let truncates = has_all_rows && !config.settings.list(&SKIPPED).contains(&"t");
+///
+/// A resync takes precedence, because it leaves the copies readable, and asks before it empties one.
+pub fn truncate_or_report(
+    config: &Config,
+    remarks: &Remarks,
+    table: &TableName,
+    has_all_rows: bool,
+) -> Result<bool, Problem> {
+    let truncates =
+        has_all_rows && !config.settings.list(&SKIPPED).contains(&"t") && !config.rereads(table)?;
 
     if !truncates {
-        remarks.record_incident(
-            &format!("replaced {table}"),
-            format!("table {table} was replaced by another of that name, so its copies keep the old rows"),
-            "Delete them there. With skipped.operations=none, the connector sends a truncate event in such a case, \
-             provided that it can send all rows of the new table.",
-        );
+        let problem =
+            format!("table {table} was replaced by another of that name, so its copies have the old rows");
+        report_drift(config, remarks, &table.to_string(), MISSED_DELETES, problem, OTHER_CONSUMERS);
     }
-    truncates
+    Ok(truncates)
 }
 
-pub fn report_missed_deletes(remarks: &Remarks, table: &TableName, cause: &str) {
-    remarks.record_incident(
-        &format!("missed deletes in {table}"),
-        format!("table {table} may have lost rows for which its topic has no delete events: {cause}"),
-        "Delete those rows from the copies of the table. Any added rows arrive with a new snapshot, unless \
-         snapshot.mode is no_data.",
-    );
+pub fn report_missed_deletes(config: &Config, remarks: &Remarks, table: &TableName, cause: &str) {
+    let problem =
+        format!("table {table} may have lost rows for which its topic has no delete events: {cause}");
+    report_drift(config, remarks, &table.to_string(), MISSED_DELETES, problem, OTHER_CONSUMERS);
 }
 
-/// For a table whose topic has rows from before a time in which it was not captured.
-pub fn report_returned(remarks: &Remarks, table: &TableName) {
-    report_missed_deletes(remarks, table, "it was not captured for a while");
+/// A resync ends the table's incidents, so the worker must know whether other consumers still need one.
+pub(crate) fn has_missed_deletes(remarks: &Remarks, table: &TableName, cause: &str) -> bool {
+    [CASCADED, REKEYED].contains(&cause) || remarks.has_drift(&table.to_string(), MISSED_DELETES)
 }
 
 pub fn report_dropped_partition(config: &Config, remarks: &Remarks, table: &str, cause: &str) {
     if !config.settings.flag(&IGNORES_DROPPED_PARTITIONS) {
-        remarks.record_incident(
-            &format!("dropped partition of {table}"),
-            format!("table {table} may have lost rows for which its topic has no delete events: {cause}"),
-            "Delete those rows from the copies of the table. If copies should keep such rows, set \
-             klamm.ignore.dropped.partitions=true.",
-        );
+        let problem =
+            format!("table {table} may have lost rows for which its topic has no delete events: {cause}");
+        let advice = "If copies should keep such rows, set klamm.ignore.dropped.partitions=true.";
+        report_drift(config, remarks, table, "dropped partition", problem, advice);
     }
+}
+
+/// Records an incident that a resync or a clean verify of the table ends.
+pub fn report_drift(
+    config: &Config,
+    remarks: &Remarks,
+    table: &str,
+    subject: &str,
+    problem: String,
+    advice: &str,
+) {
+    let remedy =
+        format!("Repair the copies with `klamm connect resync {} {table}`. {advice}", config.connector());
+    remarks.record_drift(table, subject, problem, remedy);
 }

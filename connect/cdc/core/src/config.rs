@@ -1,7 +1,15 @@
 //! The validated settings of a connector.
 
-use crate::{Filter, Profile, TableName, filter::patterns, records::ColumnRules, settings, support};
-use klamm_connect_core::{Problem, Settings, pattern::Patterns};
+use crate::{
+    Filter, Profile, TableName,
+    filter::patterns,
+    records::{ColumnRules, table_topic},
+    settings, support,
+};
+use klamm_connect_api::{Position, keys::REREAD};
+use klamm_connect_core::{Problem, Settings, common, pattern::Patterns};
+use std::sync::Arc;
+use twox_hash::XxHash3_64;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum DecimalMode {
@@ -124,6 +132,55 @@ impl Config {
         columns
             .iter()
             .any(|column| matches!(self.column_rules.key_rank(&format!("{table}.{column}")), Ok(Some(_))))
+    }
+
+    pub(crate) fn partition(&self) -> Arc<Position> {
+        Arc::new(Position::from_iter([("server".to_owned(), self.prefix.as_str().into())]))
+    }
+
+    pub(crate) fn connector(&self) -> &str {
+        self.settings.0.get("name").map_or("CONNECTOR", String::as_str)
+    }
+
+    /// Tells this connector's records of a table from all others in their topic.
+    #[must_use]
+    pub fn writer(&self, table: &TableName) -> String {
+        let names = [self.connector(), &self.prefix, &table.namespace, &table.table].join("\0");
+        format!("{:012x}", XxHash3_64::oneshot(names.as_bytes()) >> 16)
+    }
+
+    /// True unless it is certain that no EventRouter gets the table's records.
+    pub fn is_outbox(&self, table: &TableName) -> Result<bool, Problem> {
+        let text = |name: String| self.settings.0.get(&name).map_or("", |value| value.trim());
+
+        for (place, transform) in self.settings.list(&common::TRANSFORMS).into_iter().enumerate() {
+            let own = |name: &str| text(format!("transforms.{transform}.{name}"));
+            if !own("type").ends_with("EventRouter") {
+                continue;
+            }
+
+            // An earlier transform may change the topic.
+            let pattern = text(format!("predicates.{}.pattern", own("predicate")));
+            if pattern.is_empty() || place > 0 {
+                return Ok(true);
+            }
+            let matches =
+                patterns("predicates", &pattern.replace(',', "\\,"))?.matches(&table_topic(self, table))?;
+            if matches != own("negate").eq_ignore_ascii_case("true") {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// True if DDL that changes the table's rows starts a resync.
+    pub fn rereads(&self, table: &TableName) -> Result<bool, Problem> {
+        Ok(self.settings.flag(&REREAD) && self.may_repeat(table)?)
+    }
+
+    /// True if the connector may send all rows again by itself.
+    pub fn may_repeat(&self, table: &TableName) -> Result<bool, Problem> {
+        Ok(self.wants_snapshot(table)? && !self.is_outbox(table)?)
     }
 
     pub fn wants_snapshot(&self, table: &TableName) -> Result<bool, Problem> {

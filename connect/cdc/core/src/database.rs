@@ -36,6 +36,8 @@ pub trait Database: Send + Sync {
         remarks: &Remarks,
     ) -> Result<Opened>;
 
+    async fn open_reader(&self, config: &Arc<Config>, resume: Resume<'_>) -> Result<Box<dyn RowReader>>;
+
     /// The monitor has a connection of its own, and runs also while the brokers are down.
     fn monitor(&self, config: &Arc<Config>) -> Box<dyn Monitor>;
 }
@@ -50,8 +52,13 @@ pub struct Resume<'a> {
 
 pub enum Opened {
     Session(Box<dyn Session>),
-    /// The server provably cannot continue at the offset. The text names the position and the cause.
-    PositionLost(String),
+    /// The server provably cannot continue at the offset.
+    PositionLost {
+        /// It also names the position.
+        cause: String,
+        /// True on proof that only the log is gone, and that the database was neither replaced nor rewound.
+        is_same_database: bool,
+    },
 }
 
 /// A call returns as soon as it reaches one of these limits, so it may exceed them by a row or a log event.
@@ -101,6 +108,23 @@ pub trait Session: Send {
     fn snapshot_source(&self, table: &TableName, time_us: i64) -> Struct;
 }
 
+/// Reads rows without a stream, and changes nothing.
+#[async_trait]
+pub trait RowReader: Send {
+    async fn tables(&mut self) -> Result<Vec<ListedTable>>;
+
+    /// Like [`ChunkRange::After`]. It also returns the `source` block of the rows.
+    async fn read(
+        &mut self,
+        table: &TableName,
+        after: Option<&str>,
+        limits: Limits,
+    ) -> Result<(Chunk, Struct)>;
+
+    /// True if each transaction that the last read saw lies before this offset.
+    fn is_before(&self, offset: &Position) -> Result<bool>;
+}
+
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ListedTable {
     pub name: TableName,
@@ -110,6 +134,24 @@ pub struct ListedTable {
     pub has_key: bool,
     /// True on proof that the stream has had all its changes since it was created, so that it needs no snapshot.
     pub is_streamed_whole: bool,
+    /// Why it has this identity, if its topic may have older rows.
+    pub cause: Option<String>,
+    /// The server leaves out some of its rows or changes, beyond what the connector's settings say.
+    pub is_filtered: bool,
+}
+
+impl ListedTable {
+    #[must_use]
+    pub fn new(name: TableName, has_key: bool) -> Self {
+        Self {
+            name,
+            has_key,
+            identity: String::new(),
+            is_streamed_whole: false,
+            cause: None,
+            is_filtered: false,
+        }
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -149,6 +191,9 @@ pub struct Chunk {
 pub trait Monitor: Send {
     /// Compares the stored offset with the server's log. After an error or a timeout, the task takes a new monitor.
     async fn measure(&mut self, stored: &Position) -> Result<LogHealth>;
+
+    /// Runs a statement of the user. It can be called again after an error.
+    async fn execute(&mut self, sql: &str) -> Result<()>;
 
     /// True if a new query of the table would wait for a lock. It can be called again after an error.
     async fn is_blocked(&mut self, _table: &TableName) -> Result<bool> {

@@ -9,14 +9,17 @@ pub mod coverage;
 mod database;
 mod filter;
 mod health;
+mod heartbeat;
 mod lock_watch;
 mod model;
 mod plugin;
 mod records;
+mod resync;
 pub mod settings;
 mod snapshot;
 mod source_block;
 mod support;
+mod table_reader;
 mod task;
 #[cfg(test)]
 mod tests;
@@ -25,10 +28,11 @@ pub mod types;
 pub use config::{BinaryMode, Config, DecimalMode, Mapping, SnapshotMode, TimeMode};
 pub use database::{
     Chunk, ChunkRange, ChunkRead, Database, Limits, ListedTable, LogHealth, Monitor, Opened, Profile, Resume,
-    Session,
+    RowReader, Session,
 };
 pub use filter::{Filter, Selection};
 pub use model::{Change, Cursor, Event, KeyMove, Operation, Row, Table, TableName, Transaction};
 pub use plugin::plugin;
 pub use records::transaction_block;
 pub use source_block::SourceBlock;
+pub use task::now_ms;

@@ -1,6 +1,6 @@
 //! Tables and their changes, as a database reports them.
 
-use klamm_connect_core::{Field, Record, Struct, Value};
+use klamm_connect_core::{Field, Record, Struct, Value, evolution::Stamp};
 use serde::{Deserialize, Serialize};
 use std::{fmt, sync::Arc};
 
@@ -33,6 +33,8 @@ pub struct Table {
     pub lengths: Vec<Option<u32>>,
     /// The columns of Debezium's record key, in its order, before `message.key.columns`.
     pub key: Vec<usize>,
+    /// `None` if the ids of its columns are unknown.
+    pub stamp: Option<Stamp>,
 }
 
 impl Table {
@@ -70,7 +72,7 @@ pub struct Change {
     pub operation: Operation,
     /// From [`SourceBlock::value`](crate::SourceBlock::value).
     pub source: Struct,
-    /// The columns of `after` that hold the placeholder for an unchanged TOAST value.
+    /// The columns of `after` that hold the placeholder, or else null, for an unchanged TOAST value.
     pub unavailable: Vec<usize>,
     /// Needed only if the key has changed and a column is unavailable.
     pub key_move: Option<Box<KeyMove>>,
@@ -116,6 +118,8 @@ pub enum Event {
     Commit(Transaction),
     /// A captured table was created, altered, renamed or dropped. The tables are listed again.
     Redefined(TableName),
+    /// A foreign key may have changed rows of the table without events.
+    Cascade(TableName),
     /// A schema change or a logical message, which is sent as it is.
     Record(Box<Record>),
 }

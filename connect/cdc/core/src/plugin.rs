@@ -4,9 +4,10 @@ use crate::{
     Config, Database, health,
     records::is_topic_character,
     settings, support,
+    table_reader::CaptureReader,
     task::{CaptureTask, Services},
 };
-use klamm_connect_api::{About, Context, Direction, Notice, Plugin, Result, Task, async_trait};
+use klamm_connect_api::{About, Context, Direction, Notice, Plugin, Result, TableReader, Task, async_trait};
 use klamm_connect_core::{Key, Problem, Properties, Settings, Severity};
 use std::sync::Arc;
 
@@ -73,6 +74,15 @@ impl Plugin for Connector {
     async fn check_idle(&self, settings: &Settings) -> Option<Notice> {
         let config = Arc::new(Config::of(settings, self.database.profile()).ok()?);
         health::check_idle(self.database.as_ref(), &config).await
+    }
+
+    async fn table_reader(
+        &self,
+        settings: &Settings,
+        context: &Context,
+    ) -> Result<Option<Box<dyn TableReader>>> {
+        let config = Arc::new(Config::of(settings, self.database.profile())?);
+        Ok(Some(Box::new(CaptureReader::open(self.database.clone(), config, context).await?)))
     }
 
     async fn start(&self, settings: &Settings, context: &Context) -> Result<Task> {

@@ -119,8 +119,12 @@ pub const SKIPS_UNCHANGED: Key = Key::new(
     "false",
     "Leaves out updates that change no included column.",
 );
-pub const CONTEXT_HEADERS: Key =
-    Key::new("extended.headers.enabled", Type::Boolean, "true", "Adds the __debezium.context headers.");
+pub const CONTEXT_HEADERS: Key = Key::new(
+    "extended.headers.enabled",
+    Type::Boolean,
+    "true",
+    "Adds the __debezium.context and __klamm headers.",
+);
 pub const SCHEMA_NAMES: Key =
     Key::new("schema.name.adjustment.mode", ADJUSTMENTS, "none", "Makes schema names valid for Avro.");
 pub const FIELD_NAMES: Key =
@@ -148,7 +152,18 @@ pub const HEARTBEAT_INTERVAL: Key = Key::new(
     "0",
     "The interval of heartbeat records, or 0 for none. The offset advances without them too.",
 );
+pub const HEARTBEAT_QUERY: Key = Key::optional(
+    "heartbeat.action.query",
+    Type::String,
+    "A statement to run on the database with each heartbeat.",
+);
 
+pub const REREAD_CASCADES: Key = Key::new(
+    "klamm.reread.on.cascade",
+    Type::Boolean,
+    "false",
+    "Resyncs a table when a foreign key may have changed its rows, if the server does not log such cascades.",
+);
 pub const IGNORES_DROPPED_PARTITIONS: Key = Key::new(
     "klamm.ignore.dropped.partitions",
     Type::Boolean,
@@ -200,7 +215,9 @@ pub(crate) const OPTIONS: &[Key] = &[
     HEARTBEAT_PREFIX,
     HEARTBEAT_TOPIC,
     HEARTBEAT_INTERVAL,
+    HEARTBEAT_QUERY,
     REREAD,
+    REREAD_CASCADES,
     IGNORES_DROPPED_PARTITIONS,
     LAG_WARNING,
     STALL_WARNING,

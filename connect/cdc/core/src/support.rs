@@ -44,15 +44,17 @@ const UNUSED: &[(&[&str], &str)] = &[
         &["errors.max.retries", "retriable.restart.connector.wait.ms"],
         "connections are retried without a limit",
     ),
+    (&["internal.key.converter", "internal.value.converter"], "Kafka Connect 3.0 has removed it"),
     (&["custom.metric.tags"], "the worker has no JMX metrics"),
     (
-        &["database.dbname", "database.include.list", "schema.include.list"],
+        &["database.dbname", "database.include.list", "database.server.id", "schema.include.list"],
         "Debezium does not use it for this database either",
     ),
 ];
 
 /// Values that select what the native connectors do anyway.
 const NATIVE_VALUES: &[(&str, &str)] = &[
+    ("database.useSSL", "false"),
     ("event.processing.failure.handling.mode", "fail"),
     ("event.deserialization.failure.handling.mode", "fail"),
     ("event.converting.failure.handling.mode", "fail"),
@@ -92,6 +94,7 @@ pub fn review(given: &Settings, keys: &[Key]) -> Vec<Problem> {
     let settings = with_current_names(given);
     let misspelled = misspelled_settings(&settings, &[keys]);
     let mut problems = overridden_names(given);
+    problems.extend(revived_names(given));
 
     for (name, value) in &settings.0 {
         let value = value.trim();
@@ -127,6 +130,23 @@ fn overridden_names(given: &Settings) -> Vec<Problem> {
         }
     }
     problems
+}
+
+/// Settings of ExtractNewRecordState that work here as they did before Debezium removed them.
+fn revived_names(given: &Settings) -> impl Iterator<Item = Problem> {
+    const SUCCESSOR: &str = "delete.tombstone.handling.mode";
+
+    given.0.keys().filter_map(|name| {
+        let transform =
+            name.strip_suffix("delete.handling.mode").or_else(|| name.strip_suffix("drop.tombstones"))?;
+        let applies =
+            name.starts_with("transforms.") && !given.0.contains_key(&format!("{transform}{SUCCESSOR}"));
+
+        let message = format!(
+            "works here, but Debezium 3.6 ignores it, so a move changes the records; use {SUCCESSOR}"
+        );
+        applies.then(|| Problem::warning(name, message))
+    })
 }
 
 /// A misspelled word gets the usual error, which lists the choices.

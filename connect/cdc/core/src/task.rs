@@ -5,26 +5,28 @@
 
 use crate::{
     ChunkRange, ChunkRead, Config, Database, Event, Limits, Opened, Operation, Resume, Session, SnapshotMode,
-    TableName,
+    TableName, alterations,
     checkpoint::{Checkpoints, Restored, is_in_snapshot},
     coverage,
     health::{self, HealthWatch},
+    heartbeat,
     lock_watch::{self, SessionSlot},
     records::RecordWriter,
+    resync::{Restart, Resyncs},
     settings,
     snapshot::Snapshots,
     source_block,
 };
 use klamm_connect_api::{
-    Error, Gauge, MemoryShare, Notes, Notice, Position, Remarks, Result, SourceOffsets, SourceRecord,
-    SourceTask, async_trait,
+    Error, Gauge, MemoryShare, Notes, Notice, Position, Remarks, Result, SnapshotEvent, SourceOffsets,
+    SourceRecord, SourceTask, async_trait,
 };
 use klamm_connect_core::{Key, Struct, Value};
 use std::{
     sync::Arc,
     time::{Duration, SystemTime},
 };
-use tokio::{task::JoinSet, time::Instant};
+use tokio::{sync::mpsc, task::JoinSet, time::Instant};
 
 const WAIT: Duration = Duration::from_millis(500);
 const LIST_INTERVAL: Duration = Duration::from_secs(10);
@@ -61,10 +63,10 @@ pub struct CaptureTask {
     state: Option<Arc<str>>,
     writer: RecordWriter,
     heartbeat_at: Instant,
+    heartbeat_query: mpsc::Sender<()>,
 
     snapshots: Snapshots,
-    /// The next listing makes all tables due, including those that the stream has had since their creation.
-    repeats_snapshot: bool,
+    resyncs: Resyncs,
     list_at: Instant,
     chunk_at: Instant,
     /// The time at which the snapshot last advanced or had nothing to do.
@@ -87,7 +89,7 @@ pub struct CaptureTask {
 impl CaptureTask {
     pub async fn start(database: Arc<dyn Database>, config: Arc<Config>, services: Services) -> Result<Self> {
         let Services { connector, offsets, notes, remarks, memory } = services;
-        let partition = Arc::new(Position::from_iter([("server".to_owned(), config.prefix.as_str().into())]));
+        let partition = config.partition();
         let stored = offsets.get(&partition).await?;
 
         let mut checkpoints = Checkpoints::new(notes, &connector, &partition);
@@ -96,13 +98,7 @@ impl CaptureTask {
             Some(offset) => checkpoints.restore(offset).await?,
             None => Restored::default(),
         };
-        if checkpoints.has_had_offset().await? && stored.is_none() {
-            remarks.record_incident(
-                "reset",
-                "its offsets were reset, so rows that were deleted since its last offset may have no delete events",
-                "Remove those rows from copies of the tables, or build the copies anew under another topic.prefix.",
-            );
-        }
+        let was_reset = checkpoints.has_had_offset().await? && stored.is_none();
         if restored.is_missing {
             remarks.record_incident(
                 "state",
@@ -115,9 +111,17 @@ impl CaptureTask {
         let has_ended_snapshot = stored.as_ref().is_some_and(|offset| !is_in_snapshot(offset));
         let repeats_snapshot = has_ended_snapshot && config.snapshot_mode == SnapshotMode::Always;
         let adopts_tables = has_ended_snapshot && !repeats_snapshot && restored.snapshots.is_none();
+        let restart = (was_reset || repeats_snapshot).then(|| Restart {
+            cause: if was_reset { "the connector's offsets were reset" } else { "snapshot.mode is always" }
+                .to_owned(),
+            is_same_database: !was_reset,
+            has_missed_deletes: was_reset,
+        });
 
         let now = Instant::now();
         let mut task = Self {
+            resyncs: Resyncs::new(config.clone(), remarks.clone(), restart),
+            heartbeat_query: heartbeat::start(database.clone(), config.clone(), remarks.clone()),
             health: HealthWatch::start(database.clone(), config.clone(), remarks.clone(), stored.clone()),
             writer: RecordWriter::new(
                 &config,
@@ -136,7 +140,6 @@ impl CaptureTask {
             state: restored.database,
             heartbeat_at: now,
             snapshots: restored.snapshots.filter(|_| !repeats_snapshot).unwrap_or_default(),
-            repeats_snapshot,
             list_at: now,
             chunk_at: now,
             advanced_at: now,
@@ -166,7 +169,9 @@ impl CaptureTask {
             let resume = self.position.as_ref().map(|offset| Resume { offset, state: self.state.as_deref() });
             match self.database.open(&self.config, resume, &self.remarks).await? {
                 Opened::Session(session) => break session,
-                Opened::PositionLost(cause) => self.abandon_position(cause.trim_end_matches('.'))?,
+                Opened::PositionLost { cause, is_same_database } => {
+                    self.abandon_position(cause.trim_end_matches('.'), is_same_database)?;
+                }
             }
             adopts_tables = false;
         };
@@ -182,7 +187,7 @@ impl CaptureTask {
         Ok(session)
     }
 
-    fn abandon_position(&mut self, cause: &str) -> Result<()> {
+    fn abandon_position(&mut self, cause: &str, is_same_database: bool) -> Result<()> {
         let allows_snapshot =
             matches!(self.config.snapshot_mode, SnapshotMode::WhenNeeded | SnapshotMode::Always);
         if !allows_snapshot || self.position.take().is_none() {
@@ -192,12 +197,8 @@ impl CaptureTask {
             )));
         }
 
-        self.remarks.record_incident(
-            "position",
-            format!("it has started a new snapshot, because its log position was lost: {cause}"),
-            "Rows that were deleted meanwhile remain in copies of the tables. Remove them there, and \
-             let the server keep its log longer.",
-        );
+        let cause = format!("the log position was lost: {cause}");
+        self.resyncs.restart = Some(Restart { cause, is_same_database, has_missed_deletes: true });
         self.abandoned = Some(self.last_offset.clone());
         self.snapshots = Snapshots::default();
         self.writer.transactions.restore(&Position::new());
@@ -206,17 +207,11 @@ impl CaptureTask {
     }
 
     async fn list_tables(&mut self, session: &mut dyn Session, adopts_tables: bool) -> Result<()> {
-        let mut listed = Vec::new();
-        for mut table in session.tables().await? {
-            table.is_streamed_whole &= !self.repeats_snapshot;
-            let is_wanted = !adopts_tables && self.config.wants_snapshot(&table.name)?;
-            listed.push((table, is_wanted));
-        }
-        coverage::check_topics(&self.config, listed.iter().map(|(table, _)| table.name.clone()))?;
+        let listed = session.tables().await?;
+        coverage::check_topics(&self.config, listed.iter().map(|table| table.name.clone()))?;
 
         let before = self.snapshots.tables().clone();
-        self.snapshots.list(listed);
-        self.repeats_snapshot = false;
+        self.resyncs.list(&mut self.snapshots, listed, adopts_tables)?;
         self.is_offset_due |= !Arc::ptr_eq(&before, self.snapshots.tables());
         self.list_at = Instant::now() + LIST_INTERVAL;
         self.note_position(session);
@@ -267,7 +262,8 @@ impl CaptureTask {
     }
 
     fn release_chunk(&mut self, session: &mut dyn Session) -> Result<()> {
-        let Some(rows) = self.snapshots.release() else { return Ok(()) };
+        let Some(mut rows) = self.snapshots.release() else { return Ok(()) };
+        let ended = rows.ended_resync.take().map(|id| (rows.table.name.clone(), id));
 
         // Sinks order schemas by position. The earliest valid one is before DDL that has followed the query.
         let source = self.chunk_source.take().filter(|_| !rows.follows_changes);
@@ -276,7 +272,12 @@ impl CaptureTask {
         self.advanced_at = Instant::now();
         self.is_offset_due = true;
         self.writer.now_ns = now_ns();
-        self.writer.write_snapshot(rows, &source)
+        self.writer.write_snapshot(rows, &source)?;
+
+        if let Some((table, id)) = ended {
+            self.resyncs.end(&table, id);
+        }
+        Ok(())
     }
 
     async fn read_stream(&mut self, session: &mut dyn Session) -> Result<()> {
@@ -302,6 +303,7 @@ impl CaptureTask {
                     self.snapshots.redefine(table);
                     self.list_at = began;
                 }
+                Event::Cascade(table) => self.snapshots.mark_stale(table),
                 _ => {}
             }
             self.writer.write_event(event)?;
@@ -310,6 +312,7 @@ impl CaptureTask {
         if heartbeat_at.is_some_and(|due| Instant::now() >= due) {
             self.heartbeat_at = Instant::now() + heartbeat_interval;
             self.writer.write_heartbeat();
+            self.heartbeat_query.try_send(()).ok();
         }
         Ok(())
     }
@@ -317,10 +320,13 @@ impl CaptureTask {
     /// Debezium's default skips it, which few users have chosen.
     fn note_truncate(&self, table: &TableName) {
         if self.config.settings.given(&settings::SKIPPED).is_none() {
-            self.remarks.record_incident(
-                &format!("truncate {table}"),
+            alterations::report_drift(
+                &self.config,
+                &self.remarks,
+                &table.to_string(),
+                "truncate",
                 format!("it has skipped a TRUNCATE of {table}, so copies of the table keep the old rows"),
-                "Delete them there. Set skipped.operations=none to send such events, or t to skip them silently.",
+                "Set skipped.operations=none to send such events, or t to skip them silently.",
             );
         }
     }
@@ -446,6 +452,22 @@ impl SourceTask for CaptureTask {
         Some((self.partition.clone(), self.offset.take()?))
     }
 
+    fn resync(&mut self, table: &str, id: &str) {
+        if self
+            .snapshots
+            .tables()
+            .iter()
+            .all(|known| known.resync.as_deref() != Some(id) || known.name.to_string() != table)
+        {
+            self.resyncs.requests.insert(table.to_owned(), id.to_owned());
+            self.list_at = Instant::now();
+        }
+    }
+
+    fn take_snapshot_events(&mut self) -> Vec<SnapshotEvent> {
+        std::mem::take(&mut self.resyncs.events)
+    }
+
     fn stored(&mut self, _: &Position, offset: &Position) {
         if self.abandoned.take().as_ref() == Some(offset) {
             return;
@@ -460,6 +482,11 @@ impl SourceTask for CaptureTask {
     fn keeps_null(&self) -> bool {
         self.keeps_null
     }
+}
+
+#[must_use]
+pub fn now_ms() -> u64 {
+    now_ns().unsigned_abs() / 1_000_000
 }
 
 fn now_ns() -> i64 {

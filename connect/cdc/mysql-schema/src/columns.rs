@@ -15,6 +15,7 @@ pub struct Mapping {
     pub modes: klamm_cdc::Mapping,
     /// `bigint.unsigned.handling.mode=precise`.
     pub precise_unsigned_bigint: bool,
+    pub allows_zero_dates: bool,
 }
 
 impl Mapping {
@@ -24,11 +25,18 @@ impl Mapping {
         "long",
         "The type for BIGINT UNSIGNED columns: int64, which refuses larger values, or a decimal.",
     );
+    pub const ZERO_DATES: Key = Key::new(
+        "klamm.allow.zero.dates",
+        Type::Boolean,
+        "false",
+        "Accepts that a zero date becomes null, or in a NOT NULL column its default. Otherwise a health check fails.",
+    );
 
     #[must_use]
     pub fn of(config: &klamm_cdc::Config) -> Self {
         let precise_unsigned_bigint = config.settings.choice(&Self::UNSIGNED_BIGINT) == "precise";
-        Self { modes: config.mapping, precise_unsigned_bigint }
+        let allows_zero_dates = config.settings.flag(&Self::ZERO_DATES);
+        Self { modes: config.mapping, precise_unsigned_bigint, allows_zero_dates }
     }
 }
 

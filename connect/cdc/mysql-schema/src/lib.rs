@@ -21,7 +21,7 @@ mod values;
 
 pub use catalog::{Catalog, Change, ChangeKind};
 pub use columns::{Columns, Mapping};
-pub use ddl::{ColumnHistory, Statement};
+pub use ddl::{ColumnHistory, Reference, Statement};
 pub use error::Error;
 pub use rows::RowDecoder;
 pub use schema_changes::SchemaChanges;

@@ -10,7 +10,7 @@ use crate::{
 use klamm_cdc::{
     Config,
     coverage::{self, Inventory},
-    settings::{DATABASE_LISTS, HOST, PASSWORD, TABLE_LISTS, USER},
+    settings::{DATABASE_LISTS, HOST, PASSWORD, REREAD_CASCADES, TABLE_LISTS, USER},
 };
 use klamm_cdc_mysql_schema::TableName;
 use klamm_connect_api::Notice;
@@ -200,7 +200,7 @@ async fn check_definition(
         Err(cause) => return Ok(Some(Problem::warning(key, format!("table {name}: {cause}")))),
     };
 
-    let cascade = find_cascade(server, name, &sql);
+    let cascade = find_cascade(server, name, &sql).filter(|_| !server.config.settings.flag(&REREAD_CASCADES));
     Ok(cascade.map(|Notice { problem, remedy }| Problem::warning(key, format!("{problem}. {remedy}"))))
 }
 
@@ -208,11 +208,10 @@ async fn check_definition(
 pub fn find_cascade(server: &Server, name: &TableName, sql: &str) -> Option<Notice> {
     let mut foreign_keys = sql.lines().filter(|line| line.contains(" FOREIGN KEY ("));
     let has_cascade = foreign_keys.any(|line| line.contains(" CASCADE") || line.contains(" SET NULL"));
-    let logs_cascades = server.variable("innodb_native_foreign_keys") == "OFF";
 
-    (has_cascade && !logs_cascades).then(|| Notice {
+    (has_cascade && !server.logs_cascades()).then(|| Notice {
         problem: format!("table {name} has a cascading foreign key, whose changes this server does not log"),
-        remedy: "Let the application change these rows itself, or repeat the cascade in the copies."
+        remedy: "Let the application change these rows itself, or set klamm.reread.on.cascade=true to resync the table."
             .to_owned(),
     })
 }

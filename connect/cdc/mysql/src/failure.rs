@@ -31,8 +31,8 @@ pub enum Failure {
     #[error("{0}")]
     Damaged(String),
     /// The server provably cannot continue at the offset.
-    #[error("{0}")]
-    PositionLost(String),
+    #[error("{cause}")]
+    PositionLost { cause: String, is_same_database: bool },
     /// Well-formed input with which the connector cannot continue. The text has the remedy.
     #[error("{0}")]
     Refused(String),

@@ -14,6 +14,7 @@ mod monitor;
 mod offset;
 mod options;
 mod position;
+mod row_reader;
 mod server;
 mod session;
 mod snapshot;
@@ -22,7 +23,7 @@ mod stream;
 mod view;
 
 use failure::Failure;
-use klamm_cdc::{Config, Database, Monitor, Opened, Profile, Resume, settings};
+use klamm_cdc::{Config, Database, Monitor, Opened, Profile, Resume, RowReader, settings};
 use klamm_cdc_mysql_schema::Flavor;
 use klamm_connect_api::{Plugin, Remarks, Result, async_trait};
 use klamm_connect_core::{Problem, Settings};
@@ -69,9 +70,15 @@ impl Database for Connector {
     ) -> Result<Opened> {
         match session::BinlogSession::open(config, self.class, resume, remarks).await {
             Ok(session) => Ok(Opened::Session(Box::new(session))),
-            Err(Failure::PositionLost(cause)) => Ok(Opened::PositionLost(cause)),
+            Err(Failure::PositionLost { cause, is_same_database }) => {
+                Ok(Opened::PositionLost { cause, is_same_database })
+            }
             Err(failure) => Err(failure.into()),
         }
+    }
+
+    async fn open_reader(&self, config: &Arc<Config>, resume: Resume<'_>) -> Result<Box<dyn RowReader>> {
+        Ok(Box::new(row_reader::MySqlReader::open(config, self.class, resume).await?))
     }
 
     fn monitor(&self, config: &Arc<Config>) -> Box<dyn Monitor> {

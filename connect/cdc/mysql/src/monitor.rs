@@ -52,6 +52,14 @@ impl Monitor for BinlogMonitor {
         Ok(LogHealth { lag_bytes: files.iter().map(unread).sum(), retained_bytes: None, purge })
     }
 
+    async fn execute(&mut self, sql: &str) -> api::Result<()> {
+        let (server, mut connection) = self.take_link().await?;
+        connection.query(sql).await?;
+
+        self.link = Some((server, connection));
+        Ok(())
+    }
+
     async fn is_blocked(&mut self, table: &TableName) -> api::Result<bool> {
         let (server, mut connection) = self.take_link().await?;
         let sql =

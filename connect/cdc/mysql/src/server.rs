@@ -73,6 +73,10 @@ impl Server {
         self.dialect.flavor == Flavor::MariaDb
     }
 
+    pub fn logs_cascades(&self) -> bool {
+        self.variable("innodb_native_foreign_keys") == "OFF"
+    }
+
     pub fn captures_database(&self, database: &str) -> Result<bool> {
         Ok(!SYSTEM_DATABASES.contains(&database) && self.config.filter.has_namespace(database)?)
     }

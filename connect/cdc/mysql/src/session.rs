@@ -67,7 +67,7 @@ impl Session for BinlogSession {
 
         if self.failure.is_none() && Instant::now() >= self.review_at {
             definitions.discover(connection, position).await?;
-            definitions.report_cascades(connection).await?;
+            definitions.review_cascades(connection).await?;
             self.review_at = Instant::now() + REVIEW_INTERVAL;
         }
         definitions.report_coverage()?;

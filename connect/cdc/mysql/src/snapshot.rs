@@ -6,7 +6,7 @@
 use crate::{
     binlog::Coordinates,
     check,
-    client::{Row, quote_name, quote_table},
+    client::{Connection, Row, quote_name, quote_table},
     definitions::{Layout, lookup::Doubt},
     failure::{Failure, Result, code},
     server,
@@ -50,7 +50,7 @@ impl Snapshots {
         limits: Limits,
     ) -> Result<ChunkRead> {
         if let Some(select) = self.running.take() {
-            return self.fetch(stream, name, select, limits).await.map(ChunkRead::Rows);
+            return self.fetch(&mut stream.connection, name, select, limits).await.map(ChunkRead::Rows);
         }
 
         let Some(definition) = stream.definitions.table(name).cloned() else {
@@ -95,39 +95,49 @@ impl Snapshots {
         let table = quote_table(name);
         stream.connection.query(&format!("SELECT 1 FROM {table} LIMIT 0")).await?;
         self.high_mark = stream.server.read_head(&mut stream.connection).await?;
-        let time_us = server::read_clock(&mut stream.connection).await?;
 
-        let cells: Vec<_> =
-            (0..layout.table.columns.len()).map(|index| layout.columns.select(index)).collect();
-        let mut sql = format!("SELECT {} FROM {table}", cells.join(", "));
-        let mut select = Select { layout, row_limit: None, order: String::new(), time_us };
-
-        match range {
+        let chunk = match range {
             ChunkRange::After(cursor) => {
-                let row_limit = self.row_limit(name, limits);
-                let columns = &select.layout.definition.columns;
-                let key: Vec<_> =
-                    select.layout.table.key.iter().map(|index| columns[*index].name.as_str()).collect();
-
-                select.row_limit = Some(row_limit);
-                select.order = read_order(stream, &table, &key).await?;
-                sql += &range_clauses(&key, &decode_cursor(cursor.as_deref(), &select.order), row_limit);
+                self.read_after(&mut stream.connection, name, layout, cursor.as_deref(), limits).await?
             }
             // Its rows are delivered at once, so the stream cannot report DDL in time.
-            ChunkRange::Whole if !is_current(stream, name, &select.layout).await? => {
+            ChunkRange::Whole if !is_current(stream, name, &layout).await? => {
                 stream.connection.query("COMMIT").await?;
                 return Ok(wait_for_ddl(name));
             }
-            ChunkRange::Whole => {}
-            ChunkRange::At(_) => unreachable!("row images are complete, so no change has a key move"),
-        }
+            ChunkRange::Whole => {
+                let time_us = server::read_clock(&mut stream.connection).await?;
+                stream.connection.start_query(&select_all(name, &layout)).await?;
 
-        stream.connection.start_query(&sql).await?;
-        let chunk = self.fetch(stream, name, select, limits).await?;
-        if *range == ChunkRange::Whole {
-            stream.views.insert(chunk.table.name.clone(), visible);
-        }
+                let select = Select { layout, row_limit: None, order: String::new(), time_us };
+                let chunk = self.fetch(&mut stream.connection, name, select, limits).await?;
+                stream.views.insert(chunk.table.name.clone(), visible);
+                chunk
+            }
+            ChunkRange::At(_) => unreachable!("row images are complete, so no change has a key move"),
+        };
         Ok(ChunkRead::Rows(chunk))
+    }
+
+    pub async fn read_after(
+        &mut self,
+        connection: &mut Connection,
+        name: &TableName,
+        layout: Arc<Layout>,
+        cursor: Option<&str>,
+        limits: Limits,
+    ) -> Result<Chunk> {
+        let time_us = server::read_clock(connection).await?;
+        let row_limit = self.row_limit(name, limits);
+        let columns = &layout.definition.columns;
+        let key: Vec<_> = layout.table.key.iter().map(|index| columns[*index].name.as_str()).collect();
+
+        let order = read_order(connection, &quote_table(name), &key).await?;
+        let sql = select_all(name, &layout) + &range_clauses(&key, &decode_cursor(cursor, &order), row_limit);
+        connection.start_query(&sql).await?;
+
+        self.fetch(connection, name, Select { layout, row_limit: Some(row_limit), order, time_us }, limits)
+            .await
     }
 
     fn row_limit(&self, name: &TableName, limits: Limits) -> usize {
@@ -137,7 +147,7 @@ impl Snapshots {
 
     async fn fetch(
         &mut self,
-        stream: &mut Stream,
+        connection: &mut Connection,
         name: &TableName,
         select: Select,
         limits: Limits,
@@ -155,7 +165,7 @@ impl Snapshots {
 
         let mut bytes = 0;
         let mut last = None;
-        while let Some(row) = stream.connection.next_row().await? {
+        while let Some(row) = connection.next_row().await? {
             // The query has asked for one row more than the chunk takes, to tell whether it is the last.
             if row_limit.is_some_and(|limit| chunk.rows.len() >= limit || bytes > limits.bytes) {
                 chunk.is_last = false;
@@ -171,7 +181,7 @@ impl Snapshots {
                 return Ok(Chunk { is_last: false, ..chunk });
             }
         }
-        stream.connection.query("COMMIT").await?;
+        connection.query("COMMIT").await?;
 
         if let Some(last) = last.filter(|_| row_limit.is_some()) {
             chunk.cursor = Some(encode_cursor(layout, order, &last)?);
@@ -247,6 +257,11 @@ fn later(problem: String, remedy: &str) -> ChunkRead {
     ChunkRead::Later(Notice { problem, remedy: remedy.to_owned() })
 }
 
+fn select_all(name: &TableName, layout: &Layout) -> String {
+    let cells: Vec<_> = (0..layout.table.columns.len()).map(|index| layout.columns.select(index)).collect();
+    format!("SELECT {} FROM {}", cells.join(", "), quote_table(name))
+}
+
 fn convert(layout: &Layout, row: &Row) -> Result<klamm_cdc::Row> {
     let mut cells = row.cells();
     let mut values = Vec::with_capacity(layout.table.columns.len());
@@ -258,11 +273,11 @@ fn convert(layout: &Layout, row: &Row) -> Result<klamm_cdc::Row> {
     Ok(values)
 }
 
-async fn read_order(stream: &mut Stream, table: &str, key: &[&str]) -> Result<String> {
+async fn read_order(connection: &mut Connection, table: &str, key: &[&str]) -> Result<String> {
     let mut hasher = crc32fast::Hasher::new();
     hasher.update(key.join("\0").as_bytes());
 
-    for column in stream.connection.query(&format!("SHOW FULL COLUMNS FROM {table}")).await? {
+    for column in connection.query(&format!("SHOW FULL COLUMNS FROM {table}")).await? {
         let name = column.text(0)?;
         if key.iter().any(|part| part.eq_ignore_ascii_case(&name)) {
             hasher.update(format!("\0{}\0{}", column.text(1)?, column.text(2)?).as_bytes());

@@ -41,7 +41,7 @@ pub struct Stream {
     piece: Option<Piece>,
     provenance: Provenance,
     /// By table id, with the table map for which each was made. `None` is for rows that are left out.
-    targets: HashMap<u64, (Box<[u8]>, Option<Target>)>,
+    targets: HashMap<u64, (Box<[u8]>, TableName, Option<Target>)>,
 }
 
 impl Stream {
@@ -193,7 +193,7 @@ impl Stream {
     }
 
     async fn map_table(&mut self, transaction: &Transaction, table_id: u64, bytes: &Bytes) -> Result<()> {
-        if self.targets.get(&table_id).is_some_and(|(known, _)| **known == **bytes) {
+        if self.targets.get(&table_id).is_some_and(|(known, ..)| **known == **bytes) {
             return Ok(());
         }
 
@@ -209,17 +209,25 @@ impl Stream {
             Box::pin(self.definitions.recover_target(&mut self.connection, &map, transaction)).await?
         };
         self.definitions.note_rows(&map.name);
-        self.targets.insert(table_id, (bytes[..].into(), target));
+        self.targets.insert(table_id, (bytes[..].into(), map.name, target));
         Ok(())
     }
 
     fn decode_rows(&mut self, transaction: &Transaction, number: u64, rows: &Rows) -> Result<()> {
-        let Target { table, decoder } = match self.targets.get(&rows.table_id) {
-            _ if rows.images.is_empty() => return Ok(()),
-            Some((_, Some(target))) => target,
-            Some((_, None)) => return Ok(()),
-            None => return Err(Failure::damaged("no table map precedes it")),
-        };
+        if rows.images.is_empty() {
+            return Ok(());
+        }
+        let (_, name, target) =
+            self.targets.get(&rows.table_id).ok_or_else(|| Failure::damaged("no table map precedes it"))?;
+
+        let children = self.definitions.children(name);
+        match (children, &rows.kind, target) {
+            (Some(children), RowsKind::Delete, _) => self.events.extend(children.of_delete()),
+            (Some(children), RowsKind::Update, None) => self.events.extend(children.of_update(None)),
+            _ => {}
+        }
+
+        let Some(Target { table, decoder }) = target else { return Ok(()) };
         if rows.is_partial {
             let cause = "a change was logged with a partial row image. Set binlog_row_image=FULL and an empty \
                          binlog_row_value_options in all sessions, and reset the connector's offsets for a new \
@@ -242,6 +250,10 @@ impl Stream {
                 RowsKind::Update => Operation::Update { before: Some(image()?), after: image()? },
                 RowsKind::Delete => Operation::Delete { before: image()? },
             };
+
+            if let (Some(children), RowsKind::Update) = (children, &rows.kind) {
+                self.events.extend(children.of_update(Some((table, &operation))));
+            }
 
             self.provenance.row = mark.row;
             mark.row += 1;
@@ -286,7 +298,7 @@ impl Stream {
 
     pub fn redefine(&mut self, name: &TableName) {
         // Rows of the current statement may still need their targets. The next table map replaces each.
-        self.targets.values_mut().for_each(|(map, _)| *map = Box::default());
+        self.targets.values_mut().for_each(|(map, ..)| *map = Box::default());
         self.events.push(Event::Redefined(shared_name(name)));
     }
 

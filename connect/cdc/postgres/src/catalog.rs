@@ -11,7 +11,7 @@ use klamm_cdc::TableName;
 use serde::{Deserialize, Serialize};
 
 /// The column numbers of the record key of the table `c`: its primary key, or the first unique index by name.
-const KEY: &str = "(
+pub const KEY: &str = "(
     SELECT columns FROM pg_index i JOIN pg_class x ON x.oid = i.indexrelid,
         LATERAL (SELECT (i.indkey::int2[])[0:i.indnkeyatts - 1] AS columns) k
     WHERE i.indrelid = c.oid AND i.indisunique AND i.indisvalid AND i.indpred IS NULL AND i.indexprs IS NULL
@@ -20,7 +20,7 @@ const KEY: &str = "(
     ORDER BY i.indisprimary DESC, x.relname LIMIT 1)";
 
 /// Those of the index that is its replica identity.
-const IDENTITY: &str = "(
+pub const IDENTITY: &str = "(
     SELECT (i.indkey::int2[])[0:i.indnkeyatts - 1] FROM pg_index i
     WHERE i.indrelid = c.oid AND i.indisvalid AND i.indimmediate
         AND CASE c.relreplident WHEN 'd' THEN i.indisprimary WHEN 'i' THEN i.indisreplident END LIMIT 1)";
@@ -57,6 +57,7 @@ pub struct TableSummary {
     pub was_published_later: bool,
     /// The OID of the catalog row that puts it into the publication.
     pub membership: Option<u32>,
+    pub has_row_filter: bool,
     pub is_owned: bool,
     pub is_readable: bool,
     pub has_row_security: bool,
@@ -123,6 +124,7 @@ pub async fn list_tables(context: &mut Context) -> Result<Vec<TableSummary>, Fai
         ..15 => "NULL",
         _ => "(SELECT oid FROM pg_publication_namespace WHERE pnpubid = p.oid AND pnnspid = n.oid)",
     };
+    let has_filter = if context.server.version >= 15 { "prqual IS NOT NULL" } else { "false" };
 
     // A virtual generated column cannot be published, which makes the identity FULL unusable.
     let sql = format!(
@@ -150,6 +152,8 @@ pub async fn list_tables(context: &mut Context) -> Result<Vec<TableSummary>, Fai
                 CASE WHEN p.puballtables THEN p.oid END, {by_schema},
                 (SELECT oid FROM pg_publication_rel WHERE prpubid = p.oid AND prrelid = c.oid)
             )::int8 AS membership,
+            EXISTS (SELECT FROM pg_publication_rel WHERE prpubid = p.oid AND prrelid = c.oid AND {has_filter})
+                AS has_row_filter,
             pg_has_role(c.relowner, 'USAGE') AS is_owned,
             (has_schema_privilege(n.oid, 'USAGE') AND has_table_privilege(c.oid, 'SELECT')) IS TRUE AS is_readable,
             row_security_active(c.oid) AS has_row_security

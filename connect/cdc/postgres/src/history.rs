@@ -1,7 +1,15 @@
-//! Finds the columns whose values `ALTER TABLE` has changed. The WAL has no DDL, so it compares states of the catalog.
+//! Describes the columns of a table. The WAL has no DDL, so the evidence is two states of the catalog.
 
-use crate::{client::Failure, server::Context, types};
-use klamm_cdc::{DecimalMode, alterations::Alteration};
+use crate::{
+    catalog::{Attribute, IDENTITY, KEY},
+    client::Failure,
+    numbering,
+    pgoutput::RelationColumn,
+    server::Context,
+    types,
+};
+use klamm_cdc::{Config, DecimalMode, TableName, now_ms};
+use klamm_connect_core::evolution::{Backfill, ColumnChange, ColumnDescription, Stamp, TableDescription};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,13 +18,19 @@ pub struct Columns {
     pub oid: u32,
     /// It changes when the table is rewritten. A partitioned table has none.
     file: Option<u32>,
+    /// That of its oldest partition.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    leaf_file: Option<u32>,
+    /// The numbers of the columns in the record key.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    key: Option<Vec<u32>>,
     columns: Vec<Column>,
 }
 
 #[derive(Clone, PartialEq, Deserialize, Serialize)]
 struct Column {
     /// PostgreSQL never uses it again for another column.
-    number: i16,
+    number: u32,
     name: String,
     type_name: String,
     modifier: i32,
@@ -28,95 +42,193 @@ struct Column {
     /// The values of an enum, by their OIDs.
     #[serde(default)]
     labels: BTreeMap<String, String>,
+    /// b3454a48 did not store it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    entry: Option<CatalogEntry>,
 }
+
+/// `ALTER COLUMN … TYPE` writes the column's row in `pg_attribute`, and creates its default anew.
+#[derive(Clone, Copy, PartialEq, Deserialize, Serialize)]
+struct CatalogEntry {
+    written_by: u32,
+    type_oid: u32,
+    default_oid: Option<u32>,
+}
+
+pub type ColumnChanges = Vec<(String, ColumnChange)>;
 
 /// It is stored with the offset.
 #[derive(Clone, Default, PartialEq, Deserialize, Serialize)]
 pub struct ColumnHistory {
     last: Option<Columns>,
-    /// The names of dropped and renamed columns, which copies still have.
+    /// It describes `last`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    current: Option<TableDescription>,
+    /// That of the stream's last relation, if it is an earlier one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    streamed: Option<TableDescription>,
+    /// Only b3454a48 has filled these two. The first description takes them over.
     retired: BTreeSet<String>,
-    /// Columns that were added since the last row. Sinks will fill them with the default in the next row's schema.
-    unsent: BTreeSet<i16>,
-    /// All added columns. A sink that reads a later partition first fills them with a later default.
-    #[serde(default)]
-    added: BTreeSet<i16>,
+    unsent: BTreeSet<u32>,
 }
 
 pub async fn list_columns(context: &mut Context, oids: &[u32]) -> Result<Vec<Columns>, Failure> {
     let sql = format!(
-        "SELECT c.oid::int8, nullif(c.relfilenode::int8, 0) AS file, json_agg(k ORDER BY k.number) AS columns
-         FROM pg_class c, LATERAL (
+        "SELECT c.oid::int8, nullif(c.relfilenode::int8, 0) AS file, (
+            WITH RECURSIVE below (oid) AS (
+                SELECT c.oid WHERE c.relkind = 'p'
+                UNION SELECT inhrelid FROM pg_inherits JOIN below ON inhparent = below.oid
+            ) SELECT relfilenode::int8 FROM below JOIN pg_class USING (oid) WHERE relkind = 'r' ORDER BY oid LIMIT 1
+         ) AS leaf_file, (
+            SELECT coalesce(CASE WHEN key OPERATOR(pg_catalog.<@) identity THEN key END, identity, key, '{{}}')
+            FROM (SELECT {KEY} AS key, {IDENTITY} AS identity OFFSET 0) indexes
+         ) AS key, (SELECT coalesce(json_agg(k ORDER BY k.number), '[]') FROM (
             SELECT a.attnum AS number, a.attname AS name, a.atttypmod AS modifier, a.attnotnull AS is_required,
                 CASE WHEN t.typtype = 'e' THEN 'text' ELSE t.typname END AS type_name,
                 a.attgenerated > '' OR a.attidentity > '' AS is_computed,
                 CASE WHEN a.attgenerated = '' THEN pg_get_expr(d.adbin, 0) END AS default,
                 array_to_string(a.attmissingval, '') AS initial,
+                json_build_object(
+                    'written_by', a.xmin::text::int8, 'type_oid', t.oid::int8, 'default_oid', d.oid::int8
+                ) AS entry,
                 (SELECT coalesce(json_object_agg(e.oid, e.enumlabel), '{{}}') FROM pg_enum e
                     WHERE e.enumtypid IN (t.oid, t.typelem, t.typbasetype)) AS labels
             FROM pg_attribute a JOIN pg_type t ON t.oid = a.atttypid
                 LEFT JOIN pg_attrdef d ON d.adrelid = a.attrelid AND d.adnum = a.attnum
             WHERE a.attrelid = c.oid AND a.attnum > 0 AND (a.attgenerated = '' OR {})
-         ) k
-         WHERE c.oid = ANY (ARRAY{oids:?}::oid[]) GROUP BY 1, 2",
+         ) k) AS columns
+         FROM pg_class c WHERE c.oid = ANY (ARRAY{oids:?}::oid[])",
         context.server.version >= 18
     );
     context.connection.select(&sql).await
 }
 
 impl ColumnHistory {
-    /// `is_sent` tells whether the stream has had a row with a column of that name.
-    pub fn follow(
-        &mut self,
-        new: Columns,
-        decimals: DecimalMode,
-        is_sent: impl Fn(&str) -> bool,
-    ) -> Vec<(String, Alteration)> {
-        let old = self.last.take().unwrap_or_else(|| new.clone());
-        let knows_initial = new.file.is_some() && new.file == old.file;
+    /// Takes the present state of the catalog, and returns what has changed since the last one.
+    pub fn follow(&mut self, config: &Config, name: &TableName, new: Columns) -> ColumnChanges {
+        let mut old = self.last.take().unwrap_or_else(|| new.clone());
+        old.key = old.key.or_else(|| new.key.clone());
+        let before = self.current.take().unwrap_or_else(|| self.begin(config, name, &old));
 
-        let unsent = std::mem::take(&mut self.unsent);
-        let mut found = Vec::new();
-        for column in &new.columns {
-            let before = old.columns.iter().find(|before| before.number == column.number);
-            let keeps_name = before.is_some_and(|before| before.name == column.name);
-            let was_used = self.retired.remove(&column.name) || old.has(&column.name);
-            let is_unsent = before.is_none() || unsent.contains(&column.number);
+        let is_rewritten = old.file != new.file || old.leaf_file != new.leaf_file;
+        let knows_initial = new.file.is_some() && !is_rewritten;
+        let columns = new.columns.iter().map(|column| {
+            let is_converted =
+                old.column(column.number).is_some_and(|old| converts(old, column, is_rewritten));
+            let revision =
+                before.column(column.number).map_or(0, |known| known.revision) + u32::from(is_converted);
+            ColumnDescription { revision, ..new.describe(column, knows_initial, config.mapping.decimal) }
+        });
+        let current = before.next(columns.collect(), now_ms());
+        let mut changes = before.compare(&current);
 
-            let alteration = match before {
-                _ if was_used && !keeps_name => Some(Alteration::Replaced),
-                None if column.fills_rows(knows_initial, decimals) => Some(Alteration::Filled),
-                None => column.default().map(|_| Alteration::Declared),
-                Some(before) if is_unsent && before.default != column.default => Some(Alteration::Filled),
-                Some(before) if converts(before, column) => Some(Alteration::Converted),
-                Some(before) if relabels(before, column) => Some(Alteration::Relabelled),
-                Some(before) => self.is_redeclared(before, column).then_some(Alteration::Declared),
-            };
-            let former = before.filter(|_| !keeps_name);
-            let rename = former.map(|former| Alteration::Renamed { from: former.name.clone() });
+        // Between the two states, a new column may have been converted, or have had a predecessor of its name.
+        let added = new.columns.iter().filter(|column| old.column(column.number).is_none());
+        let unproven = added.filter(|column| is_rewritten || new.column(column.number - 1).is_none());
+        changes.extend(unproven.map(|column| (column.name.clone(), ColumnChange::Declared)));
 
-            found.extend(alteration.into_iter().chain(rename).map(|one| (column.name.clone(), one)));
-            self.unsent.extend((is_unsent && !is_sent(&column.name)).then_some(column.number));
-            self.added.extend(before.is_none().then_some(column.number));
+        if current != before {
+            self.streamed.get_or_insert(before);
         }
-
-        self.retired.extend(old.columns.into_iter().map(|column| column.name).filter(|name| !new.has(name)));
+        self.current = Some(current);
         self.last = Some(new);
-        found
+        changes
     }
 
-    /// Sinks may never see the last scale of a number that becomes text.
-    fn is_redeclared(&self, old: &Column, new: &Column) -> bool {
-        let has_new_default = self.added.contains(&new.number) && old.default != new.default;
-        let becomes_text = old.type_name == "numeric" && new.type_name != "numeric";
+    fn begin(&mut self, config: &Config, name: &TableName, table: &Columns) -> TableDescription {
+        let columns =
+            table.columns.iter().map(|column| table.describe(column, false, config.mapping.decimal));
+        let mut first = TableDescription::first(&config.writer(name), columns.collect(), now_ms());
 
-        has_new_default || becomes_text
+        first.retired = std::mem::take(&mut self.retired).iter().map(|name| name.to_lowercase()).collect();
+        for column in first.columns.iter_mut().filter(|column| self.unsent.remove(&column.id)) {
+            column.first_name = None;
+        }
+        first
+    }
+
+    /// For rows that were read with the last state of the catalog.
+    pub fn stamp(&self) -> Option<Stamp> {
+        self.current.as_ref().map(TableDescription::stamp)
+    }
+
+    /// Takes a relation of the stream. Returns its stamp, and the changes that no state of the catalog has shown.
+    pub fn announce(
+        &mut self,
+        cells: &[RelationColumn],
+        attributes: &[Attribute],
+    ) -> Option<(Stamp, ColumnChanges)> {
+        let current = self.current.as_mut()?;
+        let type_name = |cell: &RelationColumn| type_name(cell.type_oid, cell.modifier);
+
+        let published = (1..).zip(attributes).filter(|(_, attribute)| attribute.is_published);
+        let published =
+            published.map(|(number, _)| current.column(number).map(|one| (&one.name, one.type_name.clone())));
+        if published.eq(cells.iter().map(|cell| Some((&cell.name, type_name(cell))))) {
+            current.columns.iter_mut().for_each(|column| column.is_sent = true);
+            self.streamed = None;
+            return Some((current.stamp(), Vec::new()));
+        }
+
+        let earlier = self.streamed.as_ref().unwrap_or(current);
+        let Some(found) = numbering::number(cells, attributes, earlier) else {
+            // The table is dropped.
+            let is_known =
+                cells.iter().all(|cell| earlier.columns.iter().any(|column| column.name == cell.name));
+            return is_known.then(|| (earlier.stamp(), Vec::new()));
+        };
+
+        let mut changes: Vec<_> =
+            found.doubtful.into_iter().map(|name| (name, ColumnChange::Filled)).collect();
+        let mut columns = Vec::new();
+        for (cell, id) in cells.iter().zip(found.numbers) {
+            let attribute = &attributes[id as usize - 1];
+            if earlier.column(id).is_none() && attribute.is_published && attribute.type_oid != cell.type_oid {
+                changes.push((attribute.name.clone(), ColumnChange::Converted));
+            }
+
+            let known = current.column(id).cloned().unwrap_or_default();
+            columns.push(ColumnDescription {
+                id,
+                name: cell.name.clone(),
+                type_name: type_name(cell),
+                ..known
+            });
+        }
+
+        // The stream can even be behind the first description.
+        let mut streamed = earlier.next(columns, 0);
+        for column in &mut streamed.columns {
+            if let Some(known) = current.column(column.id) {
+                column.first_name.clone_from(&known.first_name);
+            }
+        }
+        current.stay_after(&streamed);
+        Some((self.streamed.insert(streamed).stamp(), changes))
     }
 }
 
 impl Columns {
-    fn has(&self, name: &str) -> bool {
-        self.columns.iter().any(|column| column.name == name)
+    fn column(&self, number: u32) -> Option<&Column> {
+        self.columns.iter().find(|column| column.number == number)
+    }
+
+    fn describe(&self, column: &Column, knows_initial: bool, decimals: DecimalMode) -> ColumnDescription {
+        let initial = match column.default() {
+            _ if column.fills_rows(knows_initial, decimals) => Backfill::Unknown,
+            Some(_) => Backfill::Default,
+            None => Backfill::Null,
+        };
+
+        ColumnDescription {
+            id: column.number,
+            name: column.name.clone(),
+            type_name: type_name(column.entry.map_or(0, |entry| entry.type_oid), column.modifier),
+            is_key: self.key.iter().flatten().any(|number| *number == column.number),
+            default: column.default().map(str::to_owned),
+            initial,
+            ..ColumnDescription::default()
+        }
     }
 }
 
@@ -138,32 +250,28 @@ impl Column {
             (Some(default), initial) => !types::declares(&self.type_name, default, initial),
         }
     }
+}
 
-    /// The digits after the point to which the type rounds.
-    fn places(&self) -> i32 {
-        match (self.type_name.as_str(), self.modifier) {
-            // The scale is a signed number of 11 bits.
-            ("numeric", 0..) => (self.modifier - 4) << 21 >> 21,
-            ("time" | "timetz" | "timestamp" | "timestamptz", 0..6) => self.modifier,
-            _ => i32::MAX,
+fn type_name(oid: u32, modifier: i32) -> String {
+    format!("{oid}({modifier})")
+}
+
+/// `USING` can compute anything, and leaves only a new file and a new entry. `VACUUM FULL` leaves only the file.
+fn converts(old: &Column, new: &Column, is_rewritten: bool) -> bool {
+    let has_new_entry = match old.entry.zip(new.entry) {
+        // Each rewrite erases the initial value from the entry.
+        Some((one, other)) if old.initial.is_some() => {
+            CatalogEntry { written_by: other.written_by, ..one } != other
         }
-    }
-}
+        entries => entries.is_some_and(|(one, other)| one != other),
+    };
+    let is_altered = has_new_entry || old.type_name != new.type_name || old.modifier != new.modifier;
 
-/// Rows store the OID of an enum's value, so `ALTER TYPE … RENAME VALUE` changes them all.
-fn relabels(old: &Column, new: &Column) -> bool {
-    old.labels.iter().any(|(oid, label)| new.labels.get(oid).is_some_and(|current| current != label))
-}
+    // The same bytes can get another meaning, as a timestamp does with a zone, or an enum's value with a new name.
+    let is_reinterpreted =
+        old.type_name != new.type_name && !["text", "varchar"].contains(&new.type_name.as_str());
+    let is_relabelled =
+        old.labels.iter().any(|(oid, label)| new.labels.get(oid).is_some_and(|current| current != label));
 
-/// A smaller length or range converts nothing, because the server refuses values that do not fit.
-fn converts(old: &Column, new: &Column) -> bool {
-    match (old.type_name.as_str(), new.type_name.as_str()) {
-        ("int2" | "int4" | "int8", "int2" | "int4" | "int8" | "numeric")
-        | ("int2" | "int4" | "int8" | "numeric" | "varchar" | "text", "varchar" | "text")
-        | ("int2" | "int4" | "float4", "float8")
-        | ("date", "timestamp") => false,
-        // The values are padded to the length.
-        ("bpchar", "bpchar") | ("bit", "bit") => old.modifier != new.modifier,
-        (before, after) => before != after || new.places() < old.places(),
-    }
+    (is_rewritten && is_altered) || is_reinterpreted || is_relabelled
 }

@@ -17,6 +17,7 @@ pub struct Holders(BTreeMap<String, BTreeMap<String, Holder>>);
 #[derive(Clone, Copy, Deserialize, Serialize)]
 pub struct Holder {
     pub oid: u32,
+    /// Counts the claims that a snapshot must follow.
     pub truncates: u32,
 }
 
@@ -33,10 +34,10 @@ impl Holders {
             return Ok(false);
         }
 
-        let has_snapshot = context.config.wants_snapshot(name)?;
+        let has_snapshot = context.config.may_repeat(name)?;
         let truncates =
-            alterations::truncate_or_report(&context.config, &context.remarks, name, has_snapshot);
-        holder.truncates += u32::from(truncates);
+            alterations::truncate_or_report(&context.config, &context.remarks, name, has_snapshot)?;
+        holder.truncates += u32::from(has_snapshot);
         Ok(truncates)
     }
 }

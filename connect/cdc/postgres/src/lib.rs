@@ -8,6 +8,7 @@ mod history;
 mod holders;
 mod layout;
 mod lsn;
+mod numbering;
 mod offset;
 mod owner;
 mod pgoutput;
@@ -15,6 +16,7 @@ mod probe;
 mod publication;
 mod reader;
 mod records;
+mod row_reader;
 mod server;
 mod session;
 mod settings;
@@ -24,7 +26,7 @@ mod tables;
 mod types;
 mod visibility;
 
-use klamm_cdc::{Config, Database, Monitor, Opened, Profile, Resume};
+use klamm_cdc::{Config, Database, Monitor, Opened, Profile, Resume, RowReader};
 use klamm_connect_api::{Plugin, Remarks, Result, async_trait};
 use klamm_connect_core::{Problem, Settings};
 use std::sync::Arc;
@@ -63,6 +65,10 @@ impl Database for Postgres {
         remarks: &Remarks,
     ) -> Result<Opened> {
         session::open(config, resume, remarks).await
+    }
+
+    async fn open_reader(&self, config: &Arc<Config>, resume: Resume<'_>) -> Result<Box<dyn RowReader>> {
+        Ok(Box::new(row_reader::PostgresReader::open(config, resume.state).await?))
     }
 
     fn monitor(&self, config: &Arc<Config>) -> Box<dyn Monitor> {

@@ -3,7 +3,7 @@
 use crate::{
     changes::Changes,
     client::{
-        Purpose,
+        Failure, Purpose,
         replication::{Delivery, WalStream},
     },
     connect,
@@ -13,13 +13,14 @@ use crate::{
     publication::Publication,
     records::Provenance,
     server::Context,
-    settings::{MISMATCH, SLOT},
+    settings::{MISMATCH, SLOT, publication_name},
     slot::{self, Slot},
     snapshot::Snapshots,
     tables::Tables,
 };
 use klamm_cdc::{
-    ChunkRange, ChunkRead, Config, Event, Limits, ListedTable, Opened, Resume, Session, TableName,
+    ChunkRange, ChunkRead, Config, Event, Limits, ListedTable, Opened, Resume, Session, SnapshotMode,
+    TableName,
 };
 use klamm_connect_api::{Error, Position, Remarks, Result, async_trait};
 use klamm_connect_core::{Problem, Struct};
@@ -38,7 +39,7 @@ struct PostgresSession {
 pub async fn open(config: &Arc<Config>, resume: Option<Resume<'_>>, remarks: &Remarks) -> Result<Opened> {
     let stored = resume.map(|resume| Offset::parse(resume.offset)).transpose()?;
     let start = stored.as_ref().map(|offset| offset.position).unwrap_or_default();
-    let lost = |cause: String| Ok(Opened::PositionLost(format!("cannot continue at LSN {start}: {cause}")));
+    let mut tables = Tables::new(resume.and_then(|resume| resume.state))?;
 
     let endpoint = connect::endpoint(&config.settings)?;
     let mut context = Context::connect(&endpoint, config, remarks).await?;
@@ -47,15 +48,28 @@ pub async fn open(config: &Arc<Config>, resume: Option<Resume<'_>>, remarks: &Re
     let mut replication = endpoint.connect(Purpose::Replication).await.map_err(|failure| {
         context.server.missing_replication_right(&failure).map_or_else(|| failure.into(), Error::from)
     })?;
-    let (history, divergence) =
+    let (history, mut divergence) =
         slot::identify(&mut replication, stored.as_ref(), context.server.is_standby).await?;
+
+    // `pg_upgrade` changes the system identifier, keeps the OIDs of tables, and continues behind the old WAL.
+    let is_other_system = stored.as_ref().is_some_and(|offset| offset.history.system_id != history.system_id);
+    let is_slot_ahead = slot.as_ref().is_some_and(|slot| slot.confirmed_flush_lsn > Some(start));
+    if is_other_system && is_slot_ahead && tables.has_known_table(&mut context).await? {
+        if trusts_slot(config) {
+            tables.follow_upgrade();
+            divergence = None;
+        }
+        divergence =
+            divergence.map(|cause| format!("{cause} (after pg_upgrade, set {}=trust_slot)", MISMATCH.name));
+    }
+    let is_same_server = divergence.is_none() && !is_other_system;
 
     let defect = match &slot {
         Some(slot) => slot.invalidation(),
         None => Some(format!("the replication slot {} does not exist", config.settings.text(&SLOT))),
     };
     if let Some(cause) = divergence.or(defect).filter(|_| stored.is_some()) {
-        return lost(cause);
+        return lose_position(&mut context, &tables, start, &cause, is_same_server).await;
     }
 
     if Publication::find(&mut context).await?.is_none() {
@@ -75,7 +89,7 @@ pub async fn open(config: &Arc<Config>, resume: Option<Resume<'_>>, remarks: &Re
         && confirmed > start
         && let Some(cause) = refuse_advanced_slot(&context, start, confirmed)
     {
-        return lost(cause);
+        return lose_position(&mut context, &tables, start, &cause, is_same_server).await;
     }
 
     Ownership::read(&mut context).await?.claim(&mut context).await?;
@@ -88,9 +102,42 @@ pub async fn open(config: &Arc<Config>, resume: Option<Resume<'_>>, remarks: &Re
         stream,
         last_heard: Instant::now(),
         changes: Changes::new(config, offset, resume.is_some())?,
-        tables: Tables::new(resume.and_then(|resume| resume.state))?,
+        tables,
         snapshots: Snapshots::default(),
     })))
+}
+
+async fn lose_position(
+    context: &mut Context,
+    tables: &Tables,
+    start: Lsn,
+    cause: &str,
+    is_same_server: bool,
+) -> Result<Opened> {
+    let is_same_database = is_same_server && tables.has_known_table(context).await?;
+    Ok(Opened::PositionLost { cause: format!("cannot continue at LSN {start}: {cause}"), is_same_database })
+}
+
+fn trusts_slot(config: &Config) -> bool {
+    ["trust_slot", "trust_greater_lsn"].contains(&config.settings.choice(&MISMATCH))
+}
+
+/// A slot can never deliver a change from a time at which its publication did not exist, as during
+/// `pg_restore --clean`. Without the slot, the next session finds the position lost.
+async fn explain_stream_failure(context: &mut Context, failure: Failure) -> Error {
+    let names_publication = failure.to_string().contains(&publication_name(&context.config.settings));
+    if !names_publication || !["42704", "55000"].contains(&failure.state()) {
+        return failure.into();
+    }
+
+    let cause =
+        format!("the log position is lost, because the slot is older than its publication ({failure})");
+    if !matches!(context.config.snapshot_mode, SnapshotMode::WhenNeeded | SnapshotMode::Always) {
+        return Error::Fatal(format!(
+            "{cause}. For a new slot and snapshot, set snapshot.mode=when_needed, or reset the connector's offsets"
+        ));
+    }
+    Slot::remove(context).await.map_or_else(Error::from, |()| Error::Retriable(cause))
 }
 
 /// Fails if the server cannot stream, or not yet.
@@ -112,7 +159,18 @@ async fn find_usable_slot(context: &mut Context, is_resumed: bool) -> Result<Opt
     if slot.is_some() {
         check_owner(context, is_resumed).await?;
     }
-    if problems.is_empty() { Ok(slot) } else { Err(problems.into()) }
+    if !problems.is_empty() {
+        return Err(problems.into());
+    }
+
+    // No offset depends on the connector's own slot, and a snapshot of everything follows.
+    let starts_over = !is_resumed && context.config.snapshot_mode != SnapshotMode::NoData;
+    let is_suspect = slot.as_ref().is_some_and(|slot| slot.may_precede_publication);
+    if starts_over && is_suspect && Ownership::read(context).await?.is_own() {
+        Slot::remove(context).await?;
+        return Ok(None);
+    }
+    Ok(slot)
 }
 
 /// Without a recorded owner, a new connector at least must not queue for a slot that is in use.
@@ -141,7 +199,7 @@ fn refuse_advanced_slot(context: &Context, stored: Lsn, confirmed: Lsn) -> Optio
     let settings = &context.config.settings;
     let cause = format!("the replication slot {} has advanced to {confirmed}", settings.text(&SLOT));
 
-    if !["trust_slot", "trust_greater_lsn"].contains(&settings.choice(&MISMATCH)) {
+    if !trusts_slot(&context.config) {
         return Some(format!("{cause} ({}=trust_slot would skip the changes in between)", MISMATCH.name));
     }
 
@@ -149,7 +207,7 @@ fn refuse_advanced_slot(context: &Context, stored: Lsn, confirmed: Lsn) -> Optio
     context.remarks.record_incident(
         "advanced slot",
         problem,
-        "If it had captured changes, take a new snapshot.",
+        "Nothing is missing if pg_upgrade has kept the slot. Otherwise check the copies with `klamm connect verify`.",
     );
     None
 }
@@ -163,10 +221,13 @@ impl PostgresSession {
             let position = self.changes.tracker.offset.position;
             let in_stream = |error: Error| error.during(format!("the stream after LSN {position}"));
 
-            let (lsn, bytes) = match self.stream.take().map_err(|failure| in_stream(failure.into()))? {
-                None => break,
-                Some(Delivery::Data(lsn, bytes)) => (lsn, bytes),
-                Some(Delivery::KeepAlive(lsn)) => {
+            let (lsn, bytes) = match self.stream.take() {
+                Err(failure) => {
+                    return Err(in_stream(explain_stream_failure(&mut self.context, failure).await));
+                }
+                Ok(None) => break,
+                Ok(Some(Delivery::Data(lsn, bytes))) => (lsn, bytes),
+                Ok(Some(Delivery::KeepAlive(lsn))) => {
                     self.changes.tracker.pass(lsn);
                     size += 1;
                     continue;
@@ -223,10 +284,15 @@ impl Session for PostgresSession {
 
         if self.has_passed_chunk()
             && let Some((oid, table)) = self.snapshots.successor.take()
-            && self.tables.claim(&self.context, &table.name, oid)?
         {
-            self.changes.truncate_before(table, self.snapshots.mark, self.snapshots.view.micros);
+            self.changes.events.push(Event::Redefined(table.name.clone()));
+            if self.tables.claim(&self.context, &table.name, oid)? {
+                self.changes.truncate_before(table, self.snapshots.mark, self.snapshots.view.micros);
+            }
         }
+
+        let renewed = self.tables.renew_due(self.changes.tracker.offset.position);
+        self.changes.events.extend(renewed.into_iter().map(Event::Redefined));
         Ok(std::mem::take(&mut self.changes.events))
     }
 

@@ -31,6 +31,8 @@ pub struct Slot {
     plugin: Option<String>,
     is_in_this_database: Option<bool>,
     has_publication: bool,
+    /// Its changes may be older than the publication, and then the server cannot decode them.
+    pub may_precede_publication: bool,
     restart_lsn: Option<Lsn>,
     pub confirmed_flush_lsn: Option<Lsn>,
     wal_status: Option<String>,
@@ -46,8 +48,10 @@ impl Slot {
     pub async fn find(connection: &mut Connection, settings: &Settings) -> Result<Option<Self>, Failure> {
         let sql = format!(
             "SELECT *, database = current_database() AS is_in_this_database, {WAL_END} AS wal_end,
-                EXISTS (SELECT FROM pg_publication WHERE pubname = {}) AS has_publication
-             FROM pg_replication_slots WHERE slot_name = {}",
+                EXISTS (SELECT FROM pg_publication WHERE pubname = {0}) AS has_publication,
+                EXISTS (SELECT FROM pg_publication p WHERE pubname = {0} AND age(p.xmin) <= age(catalog_xmin))
+                    AS may_precede_publication
+             FROM pg_replication_slots WHERE slot_name = {1}",
             literal(&settings::publication_name(settings)),
             literal(settings.text(&SLOT))
         );
@@ -77,6 +81,12 @@ impl Slot {
                 format!("{name} is not a slot of this database. Choose another name."),
             )),
         }
+    }
+
+    pub async fn remove(context: &mut Context) -> Result<(), Failure> {
+        let sql =
+            format!("SELECT pg_drop_replication_slot({})", literal(context.config.settings.text(&SLOT)));
+        context.connection.query(&sql).await.map(drop)
     }
 
     pub fn invalidation(&self) -> Option<String> {
@@ -232,11 +242,16 @@ impl Monitor for SlotMonitor {
         Ok(self.inspect(None).await?.unwrap_or_default())
     }
 
+    async fn execute(&mut self, sql: &str) -> Result<()> {
+        let mut connection = self.take_connection().await?;
+        connection.query(sql).await?;
+
+        self.connection = Some(connection);
+        Ok(())
+    }
+
     async fn is_blocked(&mut self, table: &TableName) -> Result<bool> {
-        let mut connection = match self.connection.take() {
-            Some(connection) => connection,
-            None => connect::endpoint(&self.config.settings)?.connect(Purpose::Queries).await?,
-        };
+        let mut connection = self.take_connection().await?;
         let sql = format!("BEGIN; LOCK TABLE {} IN ACCESS SHARE MODE NOWAIT; COMMIT", qualified(table));
 
         match connection.query(&sql).await {
@@ -249,6 +264,13 @@ impl Monitor for SlotMonitor {
 }
 
 impl SlotMonitor {
+    async fn take_connection(&mut self) -> Result<Connection> {
+        match self.connection.take() {
+            Some(connection) => Ok(connection),
+            None => Ok(connect::endpoint(&self.config.settings)?.connect(Purpose::Queries).await?),
+        }
+    }
+
     /// Returns `None` if there is no slot.
     async fn inspect(&mut self, stored: Option<Lsn>) -> Result<Option<LogHealth>> {
         let settings = &self.config.settings;

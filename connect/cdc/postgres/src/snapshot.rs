@@ -40,6 +40,8 @@ pub struct Snapshots {
     whole_views: HashMap<u32, View>,
     /// A table with its OID that has taken the name of another. It claims the name when the stream reaches the mark.
     pub successor: Option<(u32, Arc<Table>)>,
+    /// Its rows are not sent, so their view need not agree with a stream.
+    lacks_stream: bool,
 }
 
 struct Query {
@@ -80,6 +82,10 @@ fn changed(name: &TableName) -> Notice {
 }
 
 impl Snapshots {
+    pub fn without_stream() -> Self {
+        Self { lacks_stream: true, ..Self::default() }
+    }
+
     /// True if the rows of a table without a key were read with the effect of this transaction.
     pub fn has_read(&self, oid: u32, xid: u32, commit: Lsn) -> bool {
         self.whole_views
@@ -100,7 +106,7 @@ impl Snapshots {
         };
 
         let attempt = async {
-            if !tables.holds(name, table.oid) {
+            if !self.lacks_stream && !tables.holds(name, table.oid) {
                 self.mark_successor(context, tables, &table, identity).await?;
 
                 let cause = "the stream has not passed the former table of that name";
@@ -154,9 +160,7 @@ impl Snapshots {
     ) -> Result<(), Obstacle> {
         if self.successor.is_none() {
             self.begin(context, tables, table, identity).await?;
-            let definition = catalog::describe(context, table.oid, &[]).await?;
-            let layout =
-                tables.build(context, definition.relation(table.oid, &table.table_name())?, &definition)?;
+            let (layout, _) = tables.describe(context, table).await?;
 
             self.finish(context).await?;
             self.successor = Some((table.oid, layout.table));
@@ -173,7 +177,7 @@ impl Snapshots {
         identity: String,
     ) -> Result<String, Obstacle> {
         let name = table.table_name();
-        if !self.writers.contains_key(&identity) {
+        if !self.lacks_stream && !self.writers.contains_key(&identity) {
             self.writers.insert(identity.clone(), find_writers(context, table).await?);
         }
 
@@ -214,8 +218,7 @@ impl Snapshots {
         limits: Limits,
     ) -> Result<Query, Obstacle> {
         let name = table.table_name();
-        let definition = catalog::describe(context, table.oid, &[]).await?;
-        let layout = tables.build(context, definition.relation(table.oid, &name)?, &definition)?;
+        let (layout, definition) = tables.describe(context, table).await?;
 
         let cells = layout.relation.columns.iter().enumerate();
         let cells: Vec<_> = cells

@@ -12,10 +12,11 @@ use crate::{
     visibility::View,
 };
 use klamm_cdc::{
-    ListedTable, Mapping, TableName, alterations,
+    ListedTable, TableName, alterations,
     coverage::{self, Coverage},
 };
 use klamm_connect_api::{Error, Result};
+use klamm_connect_core::evolution::Stamp;
 use serde::{Deserialize, Serialize};
 use std::{
     collections::{BTreeMap, BTreeSet, HashMap, HashSet},
@@ -54,8 +55,18 @@ struct Remembered {
     ancestors: BTreeSet<String>,
     /// Counts the times at which its name got rows without events: renames, attached partitions and altered columns.
     generation: u32,
+    /// Why its identity has last changed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    cause: Option<String>,
+    /// A resync with its cause, which waits until the stream has reached this LSN. Records from before the DDL would
+    /// otherwise confirm rows with former keys.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    due: Option<(u64, String)>,
     /// Its membership in the publication at the last listing that had it.
     membership: Option<u32>,
+    /// Its membership before `pg_upgrade` gave it another. It stays in the identity.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    upgraded_membership: Option<u32>,
     /// Since that listing, the connector has not captured it at some time.
     has_left: bool,
     attached: BTreeSet<u32>,
@@ -64,6 +75,14 @@ struct Remembered {
     key: Option<Vec<Attribute>>,
     /// Its rows may have been sent without a key, so it needs a snapshot when it gains one.
     lacks_key: bool,
+}
+
+impl Remembered {
+    /// Makes a new snapshot due.
+    fn renew(&mut self, cause: impl Into<String>) {
+        self.generation += 1;
+        self.cause = Some(cause.into());
+    }
 }
 
 impl Tables {
@@ -80,6 +99,28 @@ impl Tables {
         self.encoded.get_or_insert_with(encode).clone()
     }
 
+    /// False for a database that was created anew or restored from a dump, whose tables have other OIDs.
+    pub async fn has_known_table(&self, context: &mut Context) -> Result<bool> {
+        let is_known = |table: &TableSummary| self.holds(&table.table_name(), table.oid);
+        Ok(catalog::list_tables(context).await?.iter().any(is_known))
+    }
+
+    /// `pg_upgrade` keeps the OIDs of tables, but creates the publication and attaches the partitions anew.
+    pub fn follow_upgrade(&mut self) {
+        for known in self.remembered.values_mut().filter(|known| !known.has_left) {
+            known.upgraded_membership = known.upgraded_membership.or(known.membership.take());
+        }
+    }
+
+    pub async fn list_without_stream(&mut self, context: &mut Context) -> Result<Vec<ListedTable>> {
+        let survey = Survey::take(context).await?;
+        let streamed = || survey.plan.streamed.iter().map(|(index, _)| &survey.tables[*index]);
+
+        self.is_via_root = survey.publication.is_via_root;
+        self.listed = streamed().map(|table| (table.table_name(), (table.clone(), String::new()))).collect();
+        Ok(streamed().map(|table| survey.listed(table, &context.config.settings)).collect())
+    }
+
     pub async fn take_view(&mut self, context: &mut Context) -> Result<View> {
         let view = View::take(&mut context.connection).await?;
         if view.is_standby != context.server.is_standby {
@@ -94,7 +135,9 @@ impl Tables {
     pub async fn list(&mut self, context: &mut Context, position: Lsn) -> Result<Vec<ListedTable>> {
         self.take_view(context).await?;
         let is_catalog_current = self.unseen.is_empty();
-        let Survey { publication, tables, mut plan } = self.survey(context).await?;
+        let mut survey = self.survey(context).await?;
+        let mut plan = std::mem::take(&mut survey.plan);
+        let Survey { publication, tables, .. } = &survey;
 
         let streamed = plan.streamed.iter().map(|(index, _)| &tables[*index]);
         let streamed = streamed.map(|table| (table.oid, table.table_name())).collect();
@@ -118,16 +161,26 @@ impl Tables {
             self.observe_partitions(table.oid, plan.attached.remove(&index).unwrap_or_default());
             self.observe_key(table.oid, table.has_key);
             if self.observe_membership(table.oid, membership) && self.holds(&name, table.oid) {
-                alterations::report_returned(&context.remarks, &name);
+                alterations::report_missed_deletes(
+                    &context.config,
+                    &context.remarks,
+                    &name,
+                    alterations::RETURNED,
+                );
             }
 
             // Otherwise its snapshot claims the name, behind the last change of the former table.
-            if self.holders.get(&name).is_none() || !context.config.wants_snapshot(&name)? {
+            if self.holders.get(&name).is_none() || !context.config.may_repeat(&name)? {
                 self.claim(context, &name, table.oid)?;
             }
 
             let truncates = self.holders.get(&name).map_or(0, |holder| holder.truncates);
-            let generation = self.remembered[&table.oid].generation + truncates;
+            let known = &self.remembered[&table.oid];
+            let generation = known.generation + truncates;
+            let membership = known.upgraded_membership.unwrap_or(membership);
+            let is_successor = truncates > 0 || !self.holds(&name, table.oid);
+            let cause =
+                known.cause.clone().or_else(|| is_successor.then(|| alterations::REPLACED.to_owned()));
             let identity = format!("{}.{membership}.{generation}", table.oid);
 
             // A table that was unlogged has another file, and a former partition had the name of its root.
@@ -137,8 +190,13 @@ impl Tables {
             let is_streamed_whole =
                 is_new && was_published && generation == 0 && self.holds(&name, table.oid);
 
-            self.listed.insert(name.clone(), (table.clone(), identity.clone()));
-            listing.push(ListedTable { name, identity, has_key: table.has_key, is_streamed_whole });
+            self.listed.insert(name, (table.clone(), identity.clone()));
+            listing.push(ListedTable {
+                identity,
+                is_streamed_whole,
+                cause,
+                ..survey.listed(table, &context.config.settings)
+            });
         }
 
         self.preexisting.get_or_insert(existing);
@@ -162,35 +220,47 @@ impl Tables {
         Ok(survey)
     }
 
-    /// A new generation is stored together with the columns that caused it, so a crash loses no snapshot.
+    /// Returns the listed tables whose resync can begin at this position of the stream.
+    pub fn renew_due(&mut self, position: Lsn) -> Vec<TableName> {
+        let mut names = Vec::new();
+
+        for (oid, known) in &mut self.remembered {
+            if let Some((_, cause)) = known.due.take_if(|(lsn, _)| *lsn <= position.0) {
+                known.renew(cause);
+                self.encoded = None;
+                names.extend(
+                    self.listed
+                        .values()
+                        .find(|(table, _)| table.oid == *oid)
+                        .map(|(table, _)| table.table_name()),
+                );
+            }
+        }
+        names
+    }
+
+    /// A due resync is stored together with the columns that caused it, so a crash loses no snapshot.
     async fn observe_columns(
         &mut self,
         context: &mut Context,
         streamed: &HashMap<u32, TableName>,
     ) -> Result<()> {
         let oids: Vec<_> = streamed.keys().copied().collect();
-        let decimals = Mapping::of(&context.config.settings).decimal;
 
         for columns in history::list_columns(context, &oids).await? {
             let name = &streamed[&columns.oid];
             let known = self.remembered.entry(columns.oid).or_default();
-            let layout = self.layouts.get(&columns.oid).and_then(Option::as_ref);
-            let sent = layout.map_or(&[][..], |layout| &layout.relation.columns);
 
             let before = known.columns.clone();
-            let altered =
-                known.columns.follow(columns, decimals, |name| sent.iter().any(|column| column.name == name));
+            let altered = known.columns.follow(&context.config, name, columns);
             if known.columns != before {
                 self.encoded = None;
             }
-            if alterations::reread_or_report(&context.config, &context.remarks, name, &altered)? {
-                known.generation += 1;
+            if let Some(cause) =
+                alterations::reread_or_report(&context.config, &context.remarks, name, &altered)?
+            {
+                known.due = Some((View::take(&mut context.connection).await?.flushed.0, cause));
             }
-        }
-
-        // A table that is captured again gets a snapshot anyway.
-        for (_, known) in self.remembered.iter_mut().filter(|(oid, _)| !streamed.contains_key(oid)) {
-            known.columns = ColumnHistory::default();
         }
         Ok(())
     }
@@ -279,14 +349,22 @@ impl Tables {
         if has_changed {
             self.encoded = None;
         }
-        has_changed && former.is_some()
+
+        let has_returned = has_changed && former.is_some();
+        if has_returned {
+            known.upgraded_membership = None;
+            known.renew(alterations::RETURNED);
+        }
+        has_returned
     }
 
     fn observe_key(&mut self, oid: u32, has_key: bool) {
         let known = self.remembered.entry(oid).or_default();
 
         if known.lacks_key == has_key {
-            known.generation += u32::from(has_key);
+            if has_key {
+                known.renew(alterations::GAINED_KEY);
+            }
             known.lacks_key = !has_key;
             self.encoded = None;
         }
@@ -297,8 +375,10 @@ impl Tables {
         let known = self.remembered.entry(oid).or_default();
 
         if known.name != name {
-            known.generation += u32::from(!known.name.is_empty());
-            known.former_names.extend((!known.name.is_empty()).then(|| known.name.clone()));
+            if !known.name.is_empty() {
+                known.renew("it was renamed");
+                known.former_names.insert(known.name.clone());
+            }
             known.name = name;
             self.encoded = None;
         }
@@ -316,7 +396,10 @@ impl Tables {
         let known = self.remembered.entry(oid).or_default();
 
         if known.attached != attached {
-            known.generation += u32::from(!attached.is_subset(&known.attached));
+            let is_upgraded = known.membership.is_none() && known.upgraded_membership.is_some();
+            if !is_upgraded && !attached.is_subset(&known.attached) {
+                known.renew("a partition was attached");
+            }
             known.attached = attached;
             self.encoded = None;
         }
@@ -336,7 +419,8 @@ impl Tables {
 
         self.wait_for_catalog(context).await?;
         let definition = catalog::describe(context, oid, &relation.columns).await?;
-        let mut layout = self.build(context, relation, &definition)?;
+        let stamp = self.stamp(context, &relation, &definition).await?;
+        let mut layout = self.build(context, relation, &definition, stamp)?;
         if layout.table.key.is_empty() {
             self.observe_key(oid, false);
         }
@@ -351,6 +435,54 @@ impl Tables {
         };
         self.layouts.insert(oid, Some(layout));
         Ok(has_changed)
+    }
+
+    async fn stamp(
+        &mut self,
+        context: &mut Context,
+        relation: &Relation,
+        definition: &Definition,
+    ) -> Result<Option<Stamp>> {
+        let name = relation.table_name();
+        if !self.is_under_root(definition) {
+            self.observe_columns(context, &HashMap::from([(relation.oid, name.clone())])).await?;
+        }
+
+        let known = self.remembered.entry(relation.oid).or_default();
+        let before = known.columns.clone();
+        let Some((stamp, altered)) = known.columns.announce(&relation.columns, &definition.attributes) else {
+            return Ok(None);
+        };
+
+        if known.columns != before || !altered.is_empty() {
+            self.encoded = None;
+        }
+        if let Some(cause) =
+            alterations::reread_or_report(&context.config, &context.remarks, &name, &altered)?
+        {
+            known.due = Some((View::take(&mut context.connection).await?.flushed.0, cause));
+        }
+        Ok(Some(stamp))
+    }
+
+    /// The stream also announces a partition whose rows have the name of its root.
+    fn is_under_root(&self, definition: &Definition) -> bool {
+        self.is_via_root && definition.ancestors.as_ref().is_none_or(|names| !names.is_empty())
+    }
+
+    /// For a query. The caller must have locked the table.
+    pub async fn describe(
+        &mut self,
+        context: &mut Context,
+        table: &TableSummary,
+    ) -> Result<(Layout, Definition)> {
+        let name = table.table_name();
+        let definition = catalog::describe(context, table.oid, &[]).await?;
+        let relation = definition.relation(table.oid, &name)?;
+
+        self.observe_columns(context, &HashMap::from([(table.oid, name)])).await?;
+        let stamp = self.remembered.get(&table.oid).and_then(|known| known.columns.stamp());
+        Ok((self.build(context, relation, &definition, stamp)?, definition))
     }
 
     /// The transaction that the stream is sending can have created or altered the table.
@@ -370,20 +502,19 @@ impl Tables {
         )))
     }
 
-    pub fn build(
+    fn build(
         &mut self,
         context: &Context,
         relation: Relation,
         definition: &Definition,
+        stamp: Option<Stamp>,
     ) -> Result<Layout> {
         let name = relation.table_name();
         self.observe_ancestors(relation.oid, definition.ancestors.as_deref().unwrap_or_default());
 
+        let is_under_root = self.is_under_root(definition);
         let known = self.remembered.entry(relation.oid).or_default();
 
-        // The stream also announces a partition whose rows have the name of its root.
-        let is_under_root =
-            self.is_via_root && definition.ancestors.as_ref().is_none_or(|names| !names.is_empty());
         for alias in known.ancestors.iter().filter(|_| !is_under_root).chain(&known.former_names) {
             coverage::check_alias(
                 &context.config,
@@ -414,7 +545,7 @@ impl Tables {
         }
 
         let last_key = known.key.as_deref().unwrap_or_default();
-        Layout::new(context, relation, &Sources { definition, last_key, type_names: &self.type_names })
+        Layout::new(context, relation, &Sources { definition, last_key, type_names: &self.type_names, stamp })
     }
 
     /// Returns the layout for a chunk. The task compares its table with the stream's, so the two share one if they
@@ -447,7 +578,8 @@ mod tests {
 
         let definitions = fixture["definitions"].as_str().unwrap();
         let mut tables = super::Tables::new(Some(definitions)).unwrap();
-        assert_eq!(tables.state().parse::<Value>().unwrap(), definitions.parse::<Value>().unwrap());
+        let used = definitions.replace(r#","added":[3]"#, "").replace(r#","added":[]"#, "");
+        assert_eq!(tables.state().parse::<Value>().unwrap(), used.parse::<Value>().unwrap());
         assert!(tables.remembered.values().any(|table| table.former_names.contains("public.drafts")));
     }
 }

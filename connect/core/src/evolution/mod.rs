@@ -11,6 +11,8 @@ mod history;
 mod position;
 mod stamp;
 #[cfg(test)]
+mod stated_tests;
+#[cfg(test)]
 mod tests;
 mod types;
 mod unavailable;

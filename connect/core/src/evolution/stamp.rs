@@ -82,9 +82,9 @@ impl Stamp {
         Self { altered: altered.collect(), ..self.clone() }
     }
 
-    /// For a column that the records do not have.
-    pub fn hide(&mut self, name: &str) {
-        self.altered.remove(name);
+    /// Keeps the names of filtered columns out of the header.
+    pub fn retain(&mut self, is_sent: impl Fn(&str) -> bool) {
+        self.altered.retain(|name, _| is_sent(name));
     }
 
     pub(super) fn id(&self, field: &str) -> ColumnId {

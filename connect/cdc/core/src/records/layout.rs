@@ -5,13 +5,16 @@ use crate::{
     Config, Row, Table, TableName, settings,
     source_block::{field, versioned},
 };
-use klamm_connect_core::{Data, Field, Kind, Problem, Schema, SchemaRef, Struct, Value};
+use klamm_connect_core::{
+    Data, Field, Header, Kind, Problem, Schema, SchemaRef, Struct, Value, evolution::unchanged_header,
+};
 use std::{collections::HashSet, sync::Arc};
 
 pub struct Layout {
     pub table: Arc<Table>,
     pub topic: Arc<str>,
     pub envelope: SchemaRef,
+    pub stamp: Option<Header>,
     key_columns: Vec<usize>,
     key_schema: SchemaRef,
     row_schema: SchemaRef,
@@ -66,7 +69,20 @@ impl Layout {
         fields.extend(["ts_ms", "ts_us", "ts_ns"].map(|name| field(name, Kind::Int64, true)));
         let envelope = versioned(&name("Envelope"), 2, fields).shared();
 
+        let stamp = table.stamp.clone().filter(|_| config.settings.flag(&settings::CONTEXT_HEADERS));
+        let stamp = stamp.map(|mut stamp| {
+            let is_sent = |index: usize| is_included[index] || key_columns.contains(&index);
+            stamp.retain(|name| {
+                table.columns.iter().position(|column| column.name == name).is_some_and(is_sent)
+            });
+            stamp.writer = config.writer(&table.name);
+
+            let mode = config.settings.choice(&settings::FIELD_NAMES);
+            stamp.with_names(|name| names::adjust(name, mode, false)).header()
+        });
+
         Ok(Self {
+            stamp,
             table: table.clone(),
             topic: topic.into(),
             envelope,
@@ -92,6 +108,18 @@ impl Layout {
             (Value::Float64(one), Value::Float64(other)) => one.to_bits() == other.to_bits(),
             (one, other) => one == other,
         })
+    }
+
+    /// Names the unchanged values for whose type there is no placeholder.
+    pub fn unchanged(&self, row: &Row, unavailable: &[usize]) -> Option<Header> {
+        let name = |index: &usize| {
+            let place = self.is_included[..*index].iter().filter(|is_included| **is_included).count();
+            self.row_schema.fields()[place].name.as_str()
+        };
+        let nulls = unavailable.iter().filter(|index| self.is_included[**index] && row[**index].is_null());
+
+        let mut names = nulls.map(name).peekable();
+        names.peek().is_some().then(|| unchanged_header(names))
     }
 
     /// Filters and masks the row in place.

@@ -47,6 +47,7 @@ struct Content {
     before: Value,
     after: Value,
     other_key: Option<Header>,
+    unchanged: Option<Header>,
 }
 
 impl RecordWriter {
@@ -99,6 +100,7 @@ impl RecordWriter {
                 }
             }
             Event::Redefined(table) => drop(self.layouts.remove(&table)),
+            Event::Cascade(_) => {}
             Event::Record(mut record) => {
                 let is_schema_change = *record.topic == self.config.prefix;
                 if let Some(source) = source_of(&mut record.value.value) {
@@ -164,6 +166,7 @@ impl RecordWriter {
         let written = |op, row| Content {
             op,
             key: layout.key(&row),
+            unchanged: layout.unchanged(&row, &unavailable),
             after: layout.value(row, &unavailable),
             ..Content::default()
         };
@@ -224,8 +227,10 @@ impl RecordWriter {
     }
 
     fn envelope(&mut self, layout: &Layout, content: Content, source: Struct, transaction: Value) -> Record {
-        let Content { op, key, before, after, other_key } = content;
-        let headers = other_key.into_iter().chain(self.context_headers(&source).iter().cloned()).collect();
+        let Content { op, key, before, after, other_key, unchanged } = content;
+        let context = self.context_headers(&source);
+        let own = layout.stamp.iter().cloned().chain(unchanged.filter(|_| !context.is_empty()));
+        let headers = other_key.into_iter().chain(context.iter().cloned()).chain(own).collect();
 
         let [millis, micros, nanos] = [1_000_000, 1000, 1].map(|unit| Value::Int64(self.now_ns / unit));
         let values = vec![before, after, Value::Struct(source), transaction, text(op), millis, micros, nanos];

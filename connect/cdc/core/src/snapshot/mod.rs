@@ -28,8 +28,24 @@ const MOVED_BYTES_MAX: usize = 16 << 10;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct KnownTable {
     pub name: TableName,
-    identity: String,
+    pub identity: String,
     has_key: bool,
+    /// The id of its current or last snapshot, if that is a resync.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub resync: Option<String>,
+    /// It needs another resync after any that is under way, which frequent cascades would otherwise never let end.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_stale: bool,
+}
+
+/// What a listed table gets.
+#[derive(PartialEq, Eq)]
+pub enum Demand {
+    Nothing,
+    /// One for each identity.
+    Snapshot,
+    /// A snapshot from the start, with this id.
+    Resync(String),
 }
 
 /// The part of the state that changes with each chunk.
@@ -65,6 +81,8 @@ pub struct SnapshotRows {
     pub time_us: i64,
     /// True if the stream has delivered changes of the table since the query.
     pub follows_changes: bool,
+    /// The id of the resync that ends with these rows.
+    pub ended_resync: Option<String>,
     begins_table: bool,
     ends_table: bool,
     begins_all: bool,
@@ -72,6 +90,21 @@ pub struct SnapshotRows {
 }
 
 impl SnapshotRows {
+    /// Rows from the middle of a snapshot.
+    pub fn of(Chunk { table, rows, time_us, .. }: Chunk) -> Self {
+        Self {
+            table,
+            rows,
+            time_us,
+            follows_changes: false,
+            ended_resync: None,
+            begins_table: false,
+            ends_table: false,
+            begins_all: false,
+            ends_all: false,
+        }
+    }
+
     /// The value of `source.snapshot` for one of the rows.
     pub fn marker(&self, is_first: bool, is_last: bool) -> &'static str {
         match (is_first && self.begins_table, is_last && self.ends_table) {
@@ -95,6 +128,19 @@ impl Snapshots {
     /// It is the same `Arc` until it changes.
     pub fn tables(&self) -> &Arc<[KnownTable]> {
         &self.tables
+    }
+
+    /// Each table, with whether its snapshot has yet to end.
+    pub fn progress(&self) -> impl Iterator<Item = (&KnownTable, bool)> {
+        self.tables.iter().enumerate().map(|(place, table)| (table, place >= self.scan.done))
+    }
+
+    pub fn mark_stale(&mut self, name: &TableName) {
+        if let Some(place) = self.tables.iter().position(|table| table.name == *name && !table.is_stale) {
+            let mut tables = self.tables.to_vec();
+            tables[place].is_stale = true;
+            self.tables = tables.into();
+        }
     }
 
     pub fn scan(&self) -> &Scan {
@@ -122,21 +168,32 @@ impl Snapshots {
         format!("{done} of {} tables are complete, and {rows} rows of {name}{limit}", self.tables.len())
     }
 
-    /// Takes the captured tables, each with whether the settings want its snapshot.
-    pub fn list(&mut self, mut listed: Vec<(ListedTable, bool)>) {
+    /// Takes the captured tables.
+    pub fn list(&mut self, mut listed: Vec<(ListedTable, Demand)>) {
         let places: HashMap<_, _> = self.tables.iter().map(|table| &table.name).zip(0..).collect();
         listed.sort_by(|(one, _), (other, _)| (one.has_key, &one.name).cmp(&(other.has_key, &other.name)));
 
         let mut ranked = Vec::new();
-        for (ListedTable { name, identity, has_key, is_streamed_whole }, is_wanted) in listed {
+        for (ListedTable { name, identity, has_key, is_streamed_whole, .. }, demand) in listed {
             let place: Option<usize> = places.get(&name).copied();
-            let same = place.filter(|place| self.tables[*place].identity == identity);
-            let is_pending = is_wanted && same.map_or(!is_streamed_whole, |place| place >= self.scan.done);
+            let is_resync = matches!(demand, Demand::Resync(_));
+            let same = place.filter(|place| self.tables[*place].identity == identity && !is_resync);
+            let is_due = same.map_or(is_resync || !is_streamed_whole, |place| place >= self.scan.done);
+            let is_pending = is_due && demand != Demand::Nothing;
+
+            let is_stale = same.is_some_and(|place| self.tables[place].is_stale) && demand != Demand::Nothing;
+            let resync = match demand {
+                Demand::Resync(id) => Some(id),
+                _ => same.and_then(|place| self.tables[place].resync.clone()),
+            };
 
             if is_pending && !has_key && place.is_none() && !self.has_streamed {
                 self.untouched.insert(name.clone());
             }
-            ranked.push(((is_pending, same.unwrap_or(usize::MAX)), KnownTable { name, identity, has_key }));
+            ranked.push((
+                (is_pending, same.unwrap_or(usize::MAX)),
+                KnownTable { name, identity, has_key, resync, is_stale },
+            ));
         }
         ranked.sort_by_key(|(rank, _)| *rank);
 
@@ -228,6 +285,7 @@ impl Snapshots {
 
         let begins_table = self.scan.rows == 0;
         let ends_table = self.scan.is_at_end && self.scan.moved.is_empty();
+        let ended_resync = self.current().filter(|_| ends_table).and_then(|table| table.resync.clone());
         self.scan.rows += rows.len() as u64;
         if ends_table {
             self.begin_table(self.scan.done + 1);
@@ -243,6 +301,7 @@ impl Snapshots {
             rows,
             time_us,
             follows_changes,
+            ended_resync,
             begins_table,
             ends_table,
             begins_all,

@@ -90,8 +90,13 @@ mod tests {
     #[test]
     fn a_row_stays_in_the_chunk_when_the_stream_delivers_its_insert() {
         let columns = vec![field("id", Kind::Int64, false)];
-        let table =
-            Arc::new(Table { name: TableName::new("s", "t"), columns, lengths: vec![None], key: vec![0] });
+        let table = Arc::new(Table {
+            name: TableName::new("s", "t"),
+            columns,
+            lengths: vec![None],
+            key: vec![0],
+            stamp: None,
+        });
         let rows = vec![vec![Value::Int64(1)]];
         let source = Struct { schema: Schema::of(Kind::Struct(Vec::new())).shared(), values: Vec::new() };
         let insert = Change::new(table.clone(), Operation::Insert { after: rows[0].clone() }, source);

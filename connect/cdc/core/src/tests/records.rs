@@ -2,21 +2,23 @@
 
 use super::{config, server::Server, settings, text_at};
 use crate::{
-    Change, Event, Operation, SourceBlock, Table, TableName,
-    alterations::{Alteration, reread_or_report},
-    plugin,
-    records::RecordWriter,
-    source_block::field,
+    Change, Event, Operation, SourceBlock, Table, TableName, alterations::reread_or_report, plugin,
+    records::RecordWriter, source_block::field,
 };
 use klamm_connect_api::{Remarks, Result};
-use klamm_connect_core::{Kind, Record, Severity, Value};
+use klamm_connect_core::{Kind, Record, Severity, Value, evolution::ColumnChange};
 use std::sync::Arc;
 
 fn update(lines: &str, unavailable: &[usize]) -> Result<Vec<Record>> {
     let config = config(lines);
     let columns = vec![field("id", Kind::Int64, false), field("name", Kind::String, true)];
-    let table =
-        Table { name: TableName::new("s", "t"), columns, lengths: vec![None, Some(12)], key: vec![0] };
+    let table = Table {
+        name: TableName::new("s", "t"),
+        columns,
+        lengths: vec![None, Some(12)],
+        key: vec![0],
+        stamp: None,
+    };
 
     let [before, after] = ["Ann", "Anna"].map(|name| vec![Value::Int64(1), Value::String(name.into())]);
     let source = SourceBlock::new(&config, "simulated", &[]).value(0, "", None, []);
@@ -39,12 +41,12 @@ fn no_snapshot_publishes_a_column_that_may_have_escaped_its_mask() {
     ] {
         let config = config(format!("klamm.reread.on.alter=true {lines}").trim());
         let renamed = [
-            ("added".to_owned(), Alteration::Declared),
-            ("number".to_owned(), Alteration::Renamed { from: "ssn".into() }),
+            ("added".to_owned(), ColumnChange::Declared),
+            ("number".to_owned(), ColumnChange::Renamed { from: "ssn".into() }),
         ];
 
         let rereads = reread_or_report(&config, &Remarks::default(), &TableName::new("s", "t"), &renamed);
-        assert_eq!(rereads.ok(), expected, "{lines}");
+        assert_eq!(rereads.ok().map(|cause| cause.is_some()), expected, "{lines}");
     }
 }
 
@@ -102,6 +104,11 @@ fn a_setting_works_or_is_named() {
         ("converters=own", "java"),
         ("column.mask.hash.SHA3-256.with.salt.pepper=.*", "java"),
         ("database.history.kafka.topic=history", "warning"),
+        ("heartbeat.action.query=VACUUM database.useSSL=false", ""),
+        ("database.useSSL=true", "java"),
+        ("database.server.id=1", "warning"),
+        ("internal.key.converter.schemas.enable=false", "warning"),
+        ("transforms.a.delete.handling.mode=rewrite", "warning"),
         ("column.exclude.lst=.*", "error"),
         ("column.mask.with.x.chars=.*", "error"),
         ("column.blacklist=a column.exclude.list=b", "error"),

@@ -37,6 +37,8 @@ pub struct State {
     pub is_stalled: bool,
     /// The connection fails at this call from now.
     pub failure: Option<usize>,
+    /// Of all tables.
+    pub identity: String,
     pub resumed_state: Option<String>,
 }
 
@@ -92,7 +94,7 @@ pub fn position_of(offset: &Position) -> usize {
 fn definition(table: &str, version: usize) -> Arc<Table> {
     let columns = ["id", &format!("v{version}"), "toast"].map(|name| field(name, Kind::Int64, true)).into();
     let key = if table == KEYLESS { vec![] } else { vec![0] };
-    Arc::new(Table { name: TableName::new("s", table), columns, lengths: Vec::new(), key })
+    Arc::new(Table { name: TableName::new("s", table), columns, lengths: Vec::new(), key, stamp: None })
 }
 
 fn row(key: i64, [small, toast]: [i64; 2]) -> Row {
@@ -120,7 +122,10 @@ impl Database for Server {
 
         let position = resume.map_or(state.log.len(), |resume| position_of(resume.offset));
         if position < state.purged.max(state.confirmed) {
-            return Ok(Opened::PositionLost(format!("{position} is purged")));
+            return Ok(Opened::PositionLost {
+                cause: format!("{position} is purged"),
+                is_same_database: true,
+            });
         }
 
         let source = SourceBlock::new(config, "simulated", &[]);
@@ -136,6 +141,10 @@ impl Database for Server {
         })))
     }
 
+    async fn open_reader(&self, _: &Arc<Config>, _: Resume<'_>) -> Result<Box<dyn RowReader>> {
+        unreachable!("the task opens no reader")
+    }
+
     fn monitor(&self, _: &Arc<Config>) -> Box<dyn Monitor> {
         Box::new(self.clone())
     }
@@ -143,6 +152,10 @@ impl Database for Server {
 
 #[async_trait]
 impl Monitor for Server {
+    async fn execute(&mut self, sql: &str) -> Result<()> {
+        Err(Error::Fatal(format!("{sql} is denied")))
+    }
+
     async fn measure(&mut self, stored: &Position) -> Result<LogHealth> {
         let lag_bytes = (self.0.lock().log.len() - position_of(stored)) as u64;
         Ok(LogHealth { lag_bytes, retained_bytes: Some(lag_bytes), purge: None })
@@ -214,12 +227,11 @@ impl Session for Connection {
 
     async fn tables(&mut self) -> Result<Vec<ListedTable>> {
         self.server.0.lock().call()?;
+        let identity = self.server.0.lock().identity.clone();
 
         let listed = ["a", "b", KEYLESS].map(|table| ListedTable {
-            name: TableName::new("s", table),
-            identity: String::new(),
-            has_key: table != KEYLESS,
-            is_streamed_whole: false,
+            identity: identity.clone(),
+            ..ListedTable::new(TableName::new("s", table), table != KEYLESS)
         });
         Ok(listed.into_iter().filter(|table| self.config.filter.has_table(&table.name).unwrap()).collect())
     }

@@ -5,7 +5,7 @@ use super::{
     server::{KEYLESS, Statement},
     text_at,
 };
-use klamm_connect_api::{Error, Position, SourceTask};
+use klamm_connect_api::{Error, Position, SnapshotEvent, SourceTask};
 use klamm_connect_core::Record;
 use serde_json::json;
 
@@ -101,7 +101,61 @@ async fn a_lost_position_stops_the_task_unless_a_snapshot_is_allowed() {
 
     assert!(matches!(pipeline.start("").await, Err(Error::Fatal(cause)) if cause.contains("2 is purged")));
     assert_eq!(pipeline.run("snapshot.mode=when_needed", 9).await.len(), 6);
-    assert_eq!(pipeline.remarks.read().damage.incidents.len(), 1);
+    assert_eq!(pipeline.remarks.read().damage.incidents.len(), 3);
+}
+
+fn snapshot_events(task: &mut impl SourceTask) -> String {
+    let words = task.take_snapshot_events().into_iter().map(|event| match event {
+        SnapshotEvent::Began { table, is_same_database: true, .. } => format!("began {}", table.name),
+        SnapshotEvent::Began { table, .. } => format!("doubted {}", table.name),
+        SnapshotEvent::Ended { table, .. } => format!("ended {table}"),
+        SnapshotEvent::Abandoned { table } => format!("abandoned {table}"),
+    });
+    Vec::from_iter(words).join(", ")
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_requested_resync_resumes_in_any_snapshot_mode() {
+    let pipeline = Pipeline::with_rows();
+
+    for (polls, rows, events) in [(3, "0 1 2", "began s.a"), (9, "3", "ended s.a"), (9, "", "")] {
+        let mut task = pipeline.start("snapshot.mode=no_data").await.unwrap();
+        task.resync("s.a", "one");
+
+        assert_eq!(column(&pipeline.poll(&mut task, polls).await, "after.id"), rows);
+        assert_eq!(snapshot_events(&mut task), events);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn each_repeated_snapshot_is_a_resync_and_an_outbox_gets_none() {
+    const OUTBOX: &str = "transforms=o transforms.o.type=EventRouter";
+    let elsewhere = format!("{OUTBOX} transforms.o.predicate=p predicates.p.pattern=db.s.b");
+    let pipeline = Pipeline::with_rows();
+
+    for (settings, identity, rows, events) in [
+        ("", "", 4, ""),
+        ("snapshot.mode=always", "", 4, "began s.a, ended s.a"),
+        ("", "altered", 4, "began s.a, ended s.a"),
+        (OUTBOX, "returned", 0, ""),
+        (&elsewhere, "altered", 4, "began s.a, ended s.a"),
+        ("", "reset", 4, "doubted s.a, ended s.a"),
+    ] {
+        pipeline.server.0.lock().identity = identity.into();
+        pipeline.offsets.0.lock().retain(|_, _| identity != "reset");
+        let mut task = pipeline.start(&format!("table.include.list=s.a {settings}")).await.unwrap();
+
+        assert_eq!(pipeline.poll(&mut task, 9).await.len(), rows, "{settings} {identity}");
+        assert_eq!(snapshot_events(&mut task), events, "{settings} {identity}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_failing_heartbeat_query_is_reported() {
+    let pipeline = Pipeline::default();
+    pipeline.run("heartbeat.interval.ms=100 heartbeat.action.query=VACUUM", 9).await;
+
+    assert_eq!(pipeline.notices(), ["heartbeat"]);
 }
 
 #[tokio::test(start_paused = true)]

@@ -1,28 +1,69 @@
-//! Finds the columns whose values an `ALTER TABLE` changes.
+//! Describes the columns of a table. MySQL has no ids for them, so they come from following its DDL.
 
-use super::{Action, Session, Statement, clauses::Clauses, column::ColumnClause, parse};
+use super::{Action, Session, Statement, column::ColumnClause, parse};
 use crate::{
     Server,
     error::Result,
     table::{Column, Literal, Table, Type, same_name},
 };
-use klamm_cdc::alterations::Alteration;
+use klamm_cdc::now_ms;
+use klamm_connect_core::evolution::{Backfill, ColumnChange, ColumnDescription, Stamp, TableDescription};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
-/// It is stored with the offset. Names are in lower case.
+type ColumnChanges = Vec<(String, ColumnChange)>;
+
+/// It is stored with the offset.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ColumnHistory {
-    /// The names of dropped and renamed columns, which copies still have.
+    /// With the highest id that a column has had.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    current: Option<(TableDescription, u32)>,
+    /// Only b3454a48 has filled these two, with names in lower case. The first description takes them over.
     retired: BTreeSet<String>,
-    /// Columns that were added since the last row. Sinks will fill them with the default in the next row's schema.
-    pub unsent: BTreeSet<String>,
-    /// All added columns. A sink that reads a later partition first fills them with a later default.
-    #[serde(default)]
-    added: BTreeSet<String>,
+    unsent: BTreeSet<String>,
+}
+
+/// Where a column of a new definition comes from.
+enum Origin<'a> {
+    Kept(&'a Column),
+    Added(Backfill),
 }
 
 impl ColumnHistory {
+    /// Makes the first description, unless there is one.
+    pub fn begin(&mut self, writer: &str, table: &Table) {
+        if self.current.is_some() {
+            return;
+        }
+
+        let columns = (1..).zip(describe(table)).map(|(id, column)| ColumnDescription { id, ..column });
+        let mut first = TableDescription::first(writer, columns.collect(), now_ms());
+        first.retired = std::mem::take(&mut self.retired);
+        for column in &mut first.columns {
+            column.first_name.take_if(|name| self.unsent.remove(&name.to_lowercase()));
+        }
+        self.current = Some((first, table.columns.len() as u32));
+    }
+
+    /// Returns `None` if the description is not that of this definition.
+    #[must_use]
+    pub fn stamp(&self, table: &Table) -> Option<Stamp> {
+        let (description, _) = self.current.as_ref()?;
+        let names = description.columns.iter().map(|column| &column.name);
+
+        names.eq(table.columns.iter().map(|column| &column.name)).then(|| description.stamp())
+    }
+
+    /// Returns true if the history has changed.
+    pub fn note_rows(&mut self) -> bool {
+        let mut has_changed = false;
+        for column in self.current.iter_mut().flat_map(|(description, _)| &mut description.columns) {
+            has_changed |= column.first_name.is_none() && !std::mem::replace(&mut column.is_sent, true);
+        }
+        has_changed
+    }
+
     /// Takes the statement that has turned `old` into `new`.
     pub fn follow(
         &mut self,
@@ -30,79 +71,107 @@ impl ColumnHistory {
         server: &Server,
         old: &Table,
         new: &Table,
-    ) -> Result<Vec<(String, Alteration)>> {
+    ) -> Result<ColumnChanges> {
         let session = Session::of_statement(statement, server)?;
-
-        for action in parse(&session.decode(statement.sql), &session)? {
-            if let Action::Alter(_, clauses) = action {
-                return Ok(self.compare(clauses?, &session, old, new));
-            }
-        }
-        Ok(Vec::new())
-    }
-
-    fn compare(
-        &mut self,
-        mut clauses: Clauses,
-        session: &Session,
-        old: &Table,
-        new: &Table,
-    ) -> Vec<(String, Alteration)> {
+        let mut actions = parse(&session.decode(statement.sql), &session)?.into_iter();
+        let clauses = actions
+            .find_map(|action| if let Action::Alter(_, clauses) = action { Some(clauses) } else { None });
+        let Some(mut clauses) = clauses.transpose()? else { return Ok(Vec::new()) };
         old.resolve_conditions(&mut clauses);
 
         let mut kept = Vec::new();
         for column in &old.columns {
-            kept.extend(column.successor(&mut clauses, session).map(|next| (next.name, column)));
+            kept.extend(column.successor(&mut clauses, &session).map(|next| (next.name, column)));
         }
 
-        let unsent = std::mem::take(&mut self.unsent);
-        let added = std::mem::take(&mut self.added);
-        let mut found = Vec::new();
-        for column in &new.columns {
-            let name = column.name.to_lowercase();
-            let before = kept.iter().find(|(next, _)| same_name(next, &name)).map(|(_, before)| *before);
-            let clause = clauses.columns.iter().find(|clause| same_name(&clause.column.name, &name));
+        let origins = new.columns.iter().map(|column| {
+            let before = kept.iter().find(|(next, _)| same_name(next, &column.name));
+            let clause = clauses.columns.iter().find(|clause| same_name(&clause.column.name, &column.name));
+            before.map_or(Origin::Added(clause.map_or(Backfill::Unknown, initial)), |(_, before)| {
+                Origin::Kept(before)
+            })
+        });
+        Ok(self.advance(new, origins))
+    }
 
-            let keeps_name = before.is_some_and(|before| same_name(&before.name, &name));
-            let was_used = self.retired.remove(&name) || old.position(&name).is_some();
-            let is_unsent = before.is_none_or(|before| unsent.contains(&before.name.to_lowercase()));
-            let is_added = before.is_none_or(|before| added.contains(&before.name.to_lowercase()));
+    /// For a definition whose statement is unknown.
+    pub fn follow_names(&mut self, old: Option<&Table>, new: &Table) -> ColumnChanges {
+        let origins = new.columns.iter().map(|column| {
+            Origin::Kept(old.and_then(|old| old.columns.get(old.position(&column.name)?)).unwrap_or(column))
+        });
+        self.advance(new, origins)
+    }
 
-            let alteration = match before {
-                _ if was_used && !keeps_name => Some(Alteration::Replaced),
-                None if clause.is_some_and(fills_rows) => Some(Alteration::Filled),
-                None => column.default.as_ref().map(|_| Alteration::Declared),
-                Some(before) if is_unsent && before.default != column.default => Some(Alteration::Filled),
-                Some(before) if converts(before, column) => Some(Alteration::Converted),
-                Some(before) => is_redeclared(before, column, is_added).then_some(Alteration::Declared),
-            };
-            let former = before.filter(|before| before.name != column.name);
-            let rename = former.map(|former| Alteration::Renamed { from: former.name.clone() });
+    /// `helper` began as a clone of this history.
+    pub fn follow_helper(&mut self, helper: Self) -> ColumnChanges {
+        helper
+            .current
+            .map(|(description, last_id)| self.replace(description.columns, last_id))
+            .unwrap_or_default()
+    }
 
-            found.extend(alteration.into_iter().chain(rename).map(|one| (column.name.clone(), one)));
-            self.added.extend(is_added.then(|| name.clone()));
-            self.unsent.extend(is_unsent.then_some(name));
+    fn advance<'a>(&mut self, new: &Table, origins: impl Iterator<Item = Origin<'a>>) -> ColumnChanges {
+        let Some((description, last_id)) = &self.current else { return Vec::new() };
+        let mut last_id = *last_id;
+
+        let mut columns = describe(new);
+        for ((described, column), origin) in columns.iter_mut().zip(&new.columns).zip(origins) {
+            if let Origin::Kept(before) = origin
+                && let Some(known) =
+                    description.columns.iter().find(|known| same_name(&known.name, &before.name))
+            {
+                described.id = known.id;
+                described.revision = known.revision + u32::from(converts(before, column));
+                // `SHOW CREATE TABLE` may have spelled it otherwise since.
+                if before.default == column.default {
+                    described.default.clone_from(&known.default);
+                }
+            } else {
+                last_id += 1;
+                described.id = last_id;
+                described.initial =
+                    if let Origin::Added(initial) = origin { initial } else { Backfill::Unknown };
+            }
         }
+        self.replace(columns, last_id)
+    }
 
-        let gone = old.columns.iter().filter(|column| new.position(&column.name).is_none());
-        self.retired.extend(gone.map(|column| column.name.to_lowercase()));
-        found
+    fn replace(&mut self, columns: Vec<ColumnDescription>, last_id: u32) -> ColumnChanges {
+        let Some((before, former_id)) = self.current.take() else { return Vec::new() };
+        let next = before.next(columns, now_ms());
+        let changes = before.compare(&next);
+
+        self.current = Some((next, last_id.max(former_id)));
+        changes
     }
 }
 
-/// True if a new column gets values that its schema does not declare. `NOT NULL` alone gives the zero of the type.
-fn fills_rows(clause: &ColumnClause) -> bool {
+/// The columns have no ids yet.
+fn describe(table: &Table) -> Vec<ColumnDescription> {
+    let key = table.key();
+    let spell = |default: &Literal| match default {
+        Literal::Text(text) | Literal::Number(text) => text.clone(),
+        other => format!("{other:?}"),
+    };
+
+    let columns = table.columns.iter().enumerate().map(|(place, column)| ColumnDescription {
+        name: column.name.clone(),
+        type_name: format!("{:?}", (column.kind, column.length, column.scale, column.unsigned)),
+        is_key: key.contains(&place),
+        default: column.default.as_ref().map(spell),
+        initial: if column.default.is_some() { Backfill::Default } else { Backfill::Null },
+        ..ColumnDescription::default()
+    });
+    columns.collect()
+}
+
+/// `NOT NULL` alone gives the zero of the type, which no schema declares.
+fn initial(clause: &ColumnClause) -> Backfill {
     match &clause.column.default {
-        Some(default) => *default == Literal::Now,
-        None => clause.has_default || clause.generated || !clause.column.nullable,
+        Some(default) if *default != Literal::Now => Backfill::Default,
+        None if !clause.has_default && !clause.generated && clause.column.nullable => Backfill::Null,
+        _ => Backfill::Unknown,
     }
-}
-
-/// Sinks may never see the last scale of a number that becomes text.
-fn is_redeclared(old: &Column, new: &Column, is_added: bool) -> bool {
-    let becomes_text = old.kind == Type::Decimal && new.kind != Type::Decimal;
-
-    (is_added && old.default != new.default) || becomes_text
 }
 
 /// A smaller length or range converts nothing, because in strict mode the server refuses values that do not fit.
@@ -118,7 +187,7 @@ fn converts(old: &Column, new: &Column) -> bool {
         (Char, Char) if new.is_binary() => !old.is_binary() || old.size() != new.size(),
         (Time, Time) | (DateTime, DateTime) | (Timestamp, Timestamp) => new.size() < old.size(),
         (Integer(_), Integer(_) | Decimal) | (Integer(..=4) | Float, Double) | (Date, DateTime) => false,
-        (Integer(_) | Decimal | Char | VarChar | Text(_) | Enum, VarChar | Text(_)) => {
+        (Integer(_) | Char | VarChar | Text(_) | Enum, VarChar | Text(_)) => {
             old.zerofill || old.is_binary() != new.is_binary()
         }
         (before, after) => before != after,

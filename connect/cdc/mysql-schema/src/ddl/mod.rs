@@ -9,11 +9,13 @@ mod column;
 mod cursor;
 mod history;
 mod lexer;
+mod references;
 mod session;
 mod statements;
 mod types;
 
 pub use history::ColumnHistory;
+pub use references::Reference;
 pub(crate) use session::Session;
 pub(crate) use statements::{Action, Definition, parse};
 

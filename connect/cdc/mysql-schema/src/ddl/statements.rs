@@ -113,12 +113,20 @@ impl Cursor<'_> {
             actions.push(Action::Write(self.table_name()?));
         } else if self.accept("UPDATE") {
             self.joined_tables(actions)?;
+        } else if let Some(name) = self.emptied_table() {
+            actions.push(Action::Truncate(name));
         } else if self.accept("DELETE") {
             self.skip_to("FROM")?;
             self.advance();
             self.joined_tables(actions)?;
         }
         Ok(())
+    }
+
+    /// After a restart, MySQL 5.7 logs a `DELETE` of all rows for each `MEMORY` table.
+    fn emptied_table(mut self) -> Option<TableName> {
+        self.require("DELETE FROM").ok()?;
+        self.table_name().ok().filter(|_| self.is_at_end())
     }
 
     fn create(&mut self, actions: &mut Vec<Action>) -> Result<()> {

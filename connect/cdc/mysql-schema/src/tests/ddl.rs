@@ -120,15 +120,19 @@ fn doubt_about_a_captured_table_is_an_error_and_lasts() {
 fn rows_that_change_without_events_are_reported() {
     let run = |sql| Replica::new(Flavor::MySql).run(sql).map(|mut changes| changes.pop().unwrap().kind);
 
-    for sql in
-        ["insert ignore t values (1)", "update o join shop.t using (a) set b = 1", "delete x from o, t x"]
-    {
+    for sql in [
+        "insert ignore t values (1)",
+        "update o join shop.t using (a) set b = 1",
+        "delete x from o, t x",
+        "delete from t limit 1",
+    ] {
         assert_eq!(run(sql), Err(Error::StatementFormat(table_name())));
     }
     for sql in ["alter table t drop partition p, q", "alter table o exchange partition p with table t"] {
         assert_eq!(run(sql), Ok(ChangeKind::RowsReplaced));
     }
     assert_eq!(run("truncate t"), Ok(ChangeKind::Truncated));
+    assert_eq!(run("DELETE FROM `shop`.`t`"), Ok(ChangeKind::Truncated));
     assert_eq!(run("drop database shop"), Ok(ChangeKind::Dropped));
 }
 

@@ -31,7 +31,8 @@ use std::net::{Ipv4Addr, Ipv6Addr};
 const ZERO_DATE: Misfit = Misfit {
     cause: "zero-date",
     remedy: "Records have null in place of a date whose month or day is zero. In a NOT NULL column they have its \
-             default, or 1970-01-01. Correct these rows, and add NO_ZERO_DATE and NO_ZERO_IN_DATE to sql_mode.",
+             default, or 1970-01-01. Correct these rows, and add NO_ZERO_DATE and NO_ZERO_IN_DATE to sql_mode. To \
+             accept this, set klamm.allow.zero.dates=true.",
 };
 const UNCERTAIN_LABEL: Misfit = Misfit {
     cause: "uncertain-enum-member",
@@ -159,7 +160,9 @@ impl Codec {
     /// Takes microseconds since 1970, or `None` for a zero date.
     fn instant(&self, micros: Option<i64>) -> Result<Value> {
         let Some(micros) = micros else {
-            self.report(ZERO_DATE);
+            if !self.mapping.allows_zero_dates {
+                self.report(ZERO_DATE);
+            }
             return match &self.schema.default {
                 _ if self.column.nullable => Ok(Value::Null),
                 Some(default) => Ok(default.clone()),

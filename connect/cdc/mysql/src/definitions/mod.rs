@@ -1,6 +1,8 @@
 //! The definitions of tables at the position of the stream.
 
+mod cascades;
 pub mod lookup;
+mod online_change;
 mod replacement;
 mod review;
 mod state;
@@ -17,9 +19,13 @@ use crate::{
 use klamm_cdc::{ListedTable, Resume, alterations, coverage::Coverage, settings::DATABASE_LISTS};
 use klamm_cdc_mysql_schema::{Change, ChangeKind, Error, Statement, Table, TableName};
 use klamm_connect_api::Remarks;
+use klamm_connect_core::evolution::ColumnChange;
 use lookup::Doubt;
 use state::{Capture, State};
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 /// So many uncaptured tables are followed too, because a rename can put any of them in place of a captured one.
 const UNCAPTURED_MAX: usize = 200;
@@ -36,6 +42,9 @@ pub struct Definitions {
     sighted: BTreeMap<TableName, Coordinates>,
     has_replayed_history: bool,
     coverage: Coverage,
+    /// The tables whose foreign keys this session knows, and those keys by their parents.
+    reviewed: BTreeSet<TableName>,
+    children: BTreeMap<TableName, cascades::Children>,
 }
 
 impl Definitions {
@@ -62,6 +71,8 @@ impl Definitions {
             sighted: BTreeMap::new(),
             has_replayed_history: false,
             coverage: Coverage::default(),
+            reviewed: BTreeSet::new(),
+            children: BTreeMap::new(),
         })
     }
 
@@ -113,7 +124,7 @@ impl Definitions {
         let mut uncaptured = Vec::new();
         for name in names {
             match (self.server.captures(&name)?, self.table(&name)) {
-                (true, Some(_)) => self.capture(name),
+                (true, Some(_)) => self.capture(&name)?,
                 (true, None) => missing.push(name),
                 (false, None) if self.server.captures_database(&name.database)? => uncaptured.push(name),
                 (false, _) => {}
@@ -198,25 +209,40 @@ impl Definitions {
     }
 
     fn define(&mut self, name: &TableName, table: Table) -> Result<()> {
-        if self.server.captures(name)? {
-            self.capture(name.clone());
-        }
-
         self.edit().catalog.insert(name.clone(), table);
         self.doubts.remove(name);
-        Ok(())
+
+        if self.server.captures(name)? { self.capture(name) } else { Ok(()) }
     }
 
     /// For a table that already exists. One that the stream creates or renames is [renewed](Self::renew) instead.
-    fn capture(&mut self, name: TableName) {
-        if self.state.captures.contains_key(&name) {
-            return;
+    fn capture(&mut self, name: &TableName) -> Result<()> {
+        if !self.state.captures.contains_key(name) {
+            let cause = self.edit().vacated.remove(name).then(|| alterations::RETURNED.to_owned());
+            if let Some(cause) = &cause {
+                alterations::report_missed_deletes(
+                    &self.server.config,
+                    &self.remarks,
+                    &shared_name(name),
+                    cause,
+                );
+            }
+            self.edit().captures.insert(name.clone(), Capture { cause, ..Capture::default() });
+        }
+        self.describe(name)
+    }
+
+    /// Gives a table its first description, or follows a definition whose DDL the stream has not had.
+    fn describe(&mut self, name: &TableName) -> Result<()> {
+        let State { catalog, captures, .. } = &mut self.state;
+        let (Ok(table), Some(capture)) = (catalog.table(name), captures.get_mut(name)) else { return Ok(()) };
+        if capture.columns.stamp(table).is_some() {
+            return Ok(());
         }
 
-        if self.edit().vacated.remove(&name) {
-            alterations::report_returned(&self.remarks, &shared_name(&name));
-        }
-        self.edit().captures.insert(name, Capture::default());
+        capture.columns.begin(&self.server.config.writer(&shared_name(name)), table);
+        let altered = capture.columns.follow_names(None, table);
+        self.note_columns(name, None, &altered)
     }
 
     fn may_have_records(&self, name: &TableName) -> bool {
@@ -238,17 +264,32 @@ impl Definitions {
             state.follow_name(change, change.concerns(&is_captured));
         }
         changes.retain(|change| change.concerns(&is_captured));
-        if state.catalog != before {
+
+        let altered = changes.iter().filter(|change| change.kind == ChangeKind::Altered);
+        self.note_foreign_keys(statement, &Vec::from_iter(altered.map(|change| change.name.clone())))?;
+
+        let cut_over = self.cut_over(&changes, &before)?;
+        if self.state.catalog != before {
             self.encoded = None;
+            self.follow_helpers(statement, &before)?;
         }
 
         for change in &changes {
-            self.note_change(change, statement, transaction)?;
-
             let name = &change.name;
-            if let (ChangeKind::Altered, Ok(old)) = (&change.kind, before.table(name)) {
-                self.note_columns(name, old, statement, transaction)?;
+            match &change.kind {
+                ChangeKind::Renamed { from } if cut_over.as_ref() == Some(name) => self.vacate(from),
+                ChangeKind::Renamed { .. } if cut_over.is_some() => self.renew(name, None)?,
+                _ => self.note_change(change, statement, transaction)?,
             }
+
+            if let (ChangeKind::Altered, Ok(old)) = (&change.kind, before.table(name))
+                && let (Ok(new), Some(capture)) =
+                    (self.state.catalog.table(name), self.state.captures.get_mut(name))
+            {
+                let altered = capture.columns.follow(statement, &self.server.dialect, old, new)?;
+                self.note_columns(name, Some(old), &altered)?;
+            }
+            self.describe(name)?;
 
             if self.table(name).is_some() {
                 self.doubts.remove(name);
@@ -264,34 +305,30 @@ impl Definitions {
     fn note_columns(
         &mut self,
         name: &TableName,
-        old: &Table,
-        statement: &Statement,
-        transaction: &Transaction,
+        old: Option<&Table>,
+        altered: &[(String, ColumnChange)],
     ) -> Result<()> {
-        let State { catalog, captures, .. } = &mut self.state;
-        let (Ok(new), Some(capture)) = (catalog.table(name), captures.get_mut(name)) else { return Ok(()) };
-
-        let altered = capture.columns.follow(statement, &self.server.dialect, old, new)?;
-        capture.has_cascade.take_if(|has_cascade| !*has_cascade);
-        self.encoded = None;
+        self.layouts.remove(name);
+        self.edit()
+            .captures
+            .entry(name.clone())
+            .or_default()
+            .has_cascade
+            .take_if(|has_cascade| !*has_cascade);
 
         // Sinks could not use the records without a key.
-        let has_gained_key = old.key().is_empty() && !new.key().is_empty();
-        let config = &self.server.config;
-        let shared = shared_name(name);
-        if (has_gained_key && config.wants_snapshot(&shared)?)
-            || alterations::reread_or_report(config, &self.remarks, &shared, &altered)?
-        {
-            self.renew(name, transaction, false)?;
-        }
-        Ok(())
+        let has_gained_key =
+            old.zip(self.table(name)).is_some_and(|(old, new)| old.key().is_empty() && !new.key().is_empty());
+        let cause =
+            alterations::reread_or_report(&self.server.config, &self.remarks, &shared_name(name), altered)?;
+        let cause = cause.or_else(|| has_gained_key.then(|| alterations::GAINED_KEY.to_owned()));
+
+        if cause.is_some() { self.renew(name, cause) } else { Ok(()) }
     }
 
     /// The stream has rows of the table, whose records declare the defaults of its new columns.
     pub fn note_rows(&mut self, name: &TableName) {
-        if let Some(capture) = self.state.captures.get_mut(name).filter(|one| !one.columns.unsent.is_empty())
-        {
-            capture.columns.unsent.clear();
+        if self.state.captures.get_mut(name).is_some_and(|capture| capture.columns.note_rows()) {
             self.encoded = None;
         }
     }
@@ -311,19 +348,28 @@ impl Definitions {
                 if self.state.captures.contains_key(name) {
                     self.vacate(name);
                 }
-                self.renew(name, transaction, true)?;
+                self.renew(name, None)?;
+                self.edit()
+                    .captures
+                    .entry(name.clone())
+                    .and_modify(|capture| capture.is_streamed_whole = true);
             }
             ChangeKind::Renamed { from } => {
                 self.vacate(from);
-                self.renew(name, transaction, false)?;
+                self.renew(name, None)?;
             }
             ChangeKind::RowsReplaced => {
                 let cause = format!("the DDL at {} moved rows without logging them", transaction.begin);
 
                 // The other statements only remove rows, which a snapshot would not show.
                 if lookup::has_word(statement, &["EXCHANGE", "IMPORT", "CONVERT"]) {
-                    self.renew(name, transaction, false)?;
-                    alterations::report_missed_deletes(&self.remarks, &shared_name(name), &cause);
+                    alterations::report_missed_deletes(
+                        &self.server.config,
+                        &self.remarks,
+                        &shared_name(name),
+                        &cause,
+                    );
+                    self.renew(name, Some(cause))?;
                 } else {
                     alterations::report_dropped_partition(
                         &self.server.config,
@@ -350,12 +396,13 @@ impl Definitions {
         self.layouts.remove(name);
     }
 
-    /// Unless it is streamed whole, the table gets a new snapshot.
-    fn renew(&mut self, name: &TableName, transaction: &Transaction, is_streamed_whole: bool) -> Result<()> {
+    /// The table gets a new snapshot.
+    fn renew(&mut self, name: &TableName, cause: Option<String>) -> Result<()> {
         if self.server.captures(name)? {
             let capture = self.edit().captures.entry(name.clone()).or_default();
-            capture.identity = transaction.id();
-            capture.is_streamed_whole = is_streamed_whole;
+            capture.identity = format!("{:x}", rand::random::<u64>());
+            capture.cause = cause;
+            capture.is_streamed_whole = false;
         }
         Ok(())
     }
@@ -379,10 +426,10 @@ impl Definitions {
         let names = self.state.captures.keys().chain(waiting);
 
         let listed = names.filter(|name| self.table(name).is_none_or(|table| !table.sequence)).map(|name| {
-            let Capture { identity, is_streamed_whole, .. } =
+            let Capture { identity, is_streamed_whole, cause, .. } =
                 self.state.captures.get(name).cloned().unwrap_or_default();
             let has_key = self.table(name).is_none_or(|table| !table.key().is_empty());
-            ListedTable { name: shared_name(name), identity, has_key, is_streamed_whole }
+            ListedTable { identity, is_streamed_whole, cause, ..ListedTable::new(shared_name(name), has_key) }
         });
         listed.collect()
     }

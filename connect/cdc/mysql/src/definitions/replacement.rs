@@ -1,6 +1,6 @@
 //! Tables that take the name of an earlier one, whose rows the topic still has.
 
-use super::Definitions;
+use super::{Definitions, online_change::is_helper_of};
 use crate::{failure::Result, server::shared_name};
 use klamm_cdc::alterations;
 use klamm_cdc_mysql_schema::{Change, ChangeKind};
@@ -17,32 +17,25 @@ impl Definitions {
                 ChangeKind::Created => (false, true),
                 ChangeKind::Renamed { from } => (
                     is_helper_of(&from.table, &name.table),
-                    self.table(name).is_some() && self.server.config.wants_snapshot(&shared)?,
+                    self.table(name).is_some() && self.server.config.may_repeat(&shared)?,
                 ),
                 _ => continue,
             };
 
             let is_replaced = self.state.captures.contains_key(name) && self.edit().vacated.remove(name);
-            if is_replaced
-                && !is_online_change
-                && alterations::truncate_or_report(&self.server.config, &self.remarks, &shared, has_all_rows)
+            if !is_replaced {
+                continue;
+            }
+
+            let config = &self.server.config;
+            if !is_online_change
+                && alterations::truncate_or_report(config, &self.remarks, &shared, has_all_rows)?
             {
                 truncations.push(Change { name: name.clone(), kind: ChangeKind::Truncated });
+            } else if *kind != ChangeKind::Created || config.rereads(&shared)? {
+                self.renew(name, Some(alterations::REPLACED.to_owned()))?;
             }
         }
         Ok(truncations)
     }
-}
-
-/// gh-ost copies the rows of `t` to `_t_gho`, and pt-online-schema-change to `_t_new`, with more underscores in front
-/// if that name is taken.
-fn is_helper_of(helper: &str, table: &str) -> bool {
-    originals_of(helper).any(|original| original == table)
-}
-
-/// The names of which this one can be the copy during an online schema change.
-pub(super) fn originals_of(helper: &str) -> impl Iterator<Item = &str> {
-    let stem = helper.strip_suffix("_gho").or(helper.strip_suffix("_new"));
-
-    std::iter::successors(stem, |name| name.strip_prefix('_')).skip(1)
 }

@@ -1,16 +1,12 @@
-//! Asks the server for what the binlog does not tell: new grants, views and cascading foreign keys.
+//! Asks the server for what the binlog does not tell: new grants and views.
 
-use super::{Definitions, lookup};
+use super::Definitions;
 use crate::{
-    check,
     client::{Connection, quote_table},
     failure::{Failure, Result, code},
     position::StreamPosition,
 };
 use klamm_cdc_mysql_schema::TableName;
-
-/// Each costs a round trip, for which the stream waits.
-const TABLES_PER_REVIEW: usize = 20;
 
 impl Definitions {
     /// Captures the tables that a grant has made visible.
@@ -38,23 +34,6 @@ impl Definitions {
 
         if !due.is_empty() {
             self.learn(connection, due, position.origin()).await?;
-        }
-        Ok(())
-    }
-
-    /// Reports each table once, so that a dismissed incident does not return.
-    pub async fn report_cascades(&mut self, connection: &mut Connection) -> Result<()> {
-        let unchecked = self.state.captures.iter().filter(|(_, capture)| capture.has_cascade.is_none());
-        let names: Vec<_> = unchecked.map(|(name, _)| name.clone()).take(TABLES_PER_REVIEW).collect();
-
-        for name in names {
-            let definition = lookup::read_definition(&self.server, connection, &name).await?;
-            let notice = definition.ok().and_then(|(_, sql)| check::find_cascade(&self.server, &name, &sql));
-
-            self.edit().captures.entry(name.clone()).or_default().has_cascade = Some(notice.is_some());
-            if let Some(notice) = notice {
-                self.remarks.record_incident(&format!("cascade in {name}"), notice.problem, notice.remedy);
-            }
         }
         Ok(())
     }

@@ -10,7 +10,7 @@
 use super::{
     Definitions,
     lookup::{self, Doubt},
-    replacement::originals_of,
+    online_change::originals_of,
 };
 use crate::{
     binlog::{reader::Origin, transaction::Transaction},
@@ -71,6 +71,7 @@ impl Definitions {
             columns: columns.fields().to_vec(),
             key,
             lengths: columns.lengths(),
+            stamp: self.state.captures.get(name).and_then(|capture| capture.columns.stamp(definition)),
         };
 
         let layout = Arc::new(Layout { definition: definition.clone(), columns, table: table.into() });
@@ -151,8 +152,8 @@ impl Definitions {
                           table. If the offset is Debezium's, you can instead let Debezium read past that position";
             return Err(Failure::in_table(name, format!("{cause}. {remedy}")));
         }
-        self.renew(name, transaction, false)?;
-        alterations::report_missed_deletes(&self.remarks, &shared_name(name), &cause);
+        alterations::report_missed_deletes(&self.server.config, &self.remarks, &shared_name(name), &cause);
+        self.renew(name, Some(cause))?;
         Ok(None)
     }
 

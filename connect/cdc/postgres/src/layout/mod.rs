@@ -13,9 +13,9 @@ use crate::{
     settings::{self, ON_MISFIT},
     types::{self, Codec, TypeOptions},
 };
-use klamm_cdc::Table;
+use klamm_cdc::{Table, settings::CONTEXT_HEADERS};
 use klamm_connect_api::{Error, Notice, Remarks, Result};
-use klamm_connect_core::{Field, Value};
+use klamm_connect_core::{Field, Value, evolution::Stamp};
 use std::{collections::HashMap, sync::Arc};
 
 #[derive(Clone)]
@@ -28,6 +28,8 @@ pub struct Layout {
     columns: Vec<Column>,
     options: TypeOptions,
     refuses_misfits: bool,
+    /// A header names the unchanged values that have no placeholder.
+    has_headers: bool,
     remarks: Remarks,
 }
 
@@ -45,6 +47,7 @@ pub struct Sources<'a> {
     pub last_key: &'a [Attribute],
     /// The names that the stream has given to types.
     pub type_names: &'a HashMap<u32, String>,
+    pub stamp: Option<Stamp>,
 }
 
 impl Layout {
@@ -55,8 +58,13 @@ impl Layout {
         options.server_money_scale = context.server.money_scale;
 
         let (attributes, key) = key::align(&relation, &sources.definition.attributes, sources.last_key);
-        let mut table =
-            Table { name: name.clone(), columns: Vec::new(), lengths: Vec::new(), key: Vec::new() };
+        let mut table = Table {
+            name: name.clone(),
+            columns: Vec::new(),
+            lengths: Vec::new(),
+            key: Vec::new(),
+            stamp: sources.stamp.clone(),
+        };
         let mut columns = Vec::new();
         let mut unknown = Vec::new();
 
@@ -99,6 +107,7 @@ impl Layout {
             columns,
             options,
             refuses_misfits: config.settings.choice(&ON_MISFIT) == "fail",
+            has_headers: config.settings.flag(&CONTEXT_HEADERS),
             remarks: context.remarks.clone(),
         })
     }

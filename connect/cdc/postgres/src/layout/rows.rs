@@ -77,6 +77,9 @@ impl Layout {
                     misfit.cause
                 )))
             }
+            Refusal::Misfit(misfit) if misfit.cause == NO_PLACEHOLDER.cause && self.has_headers => {
+                Ok(Value::Null)
+            }
             Refusal::Misfit(misfit) => {
                 self.remarks.count_misfits(misfit, &field, 1);
                 Ok(Value::Null)

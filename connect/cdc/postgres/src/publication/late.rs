@@ -44,6 +44,11 @@ impl NewTables {
             let mut oids = vec![table.oid];
             oids.extend(plan.partitions.get(&table.oid).into_iter().flat_map(|partitions| partitions.keys()));
 
+            // Copies lack nothing after the snapshot, and they are what this setting is for.
+            if context.config.rereads(&name)? {
+                continue;
+            }
+
             // A snapshot makes up for inserts and updates.
             let writes = if context.config.wants_snapshot(&name)? { "0" } else { "n_tup_ins + n_tup_upd" };
             let sql = format!(

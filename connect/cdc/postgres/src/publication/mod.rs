@@ -16,7 +16,7 @@ use crate::{
     settings::{self, AUTOCREATE, DATABASE, PUBLICATION, SLOT, VIA_ROOT},
 };
 use klamm_cdc::{
-    Config, TableName,
+    Config, ListedTable, TableName,
     coverage::{self, Inventory},
     settings::SKIPPED,
 };
@@ -134,13 +134,20 @@ impl Publication {
         }
     }
 
+    /// True if it leaves out an operation that the settings do not skip.
+    pub fn lacks_operations(&self, settings: &Settings) -> bool {
+        let skipped = settings.list(&SKIPPED);
+        ["c", "u", "d", "t"]
+            .iter()
+            .zip(self.lacks)
+            .any(|(code, is_missing)| is_missing && !skipped.contains(code))
+    }
+
     /// Reports options that contradict the connector's settings.
     pub fn mismatch(&self, settings: &Settings) -> Option<Notice> {
         let name = identifier(&self.name);
-        let skipped = settings.list(&SKIPPED);
-        let mut operations = ["c", "u", "d", "t"].iter().zip(self.lacks);
 
-        let (what, option) = if operations.any(|(code, is_missing)| is_missing && !skipped.contains(code)) {
+        let (what, option) = if self.lacks_operations(settings) {
             (
                 "leaves out operations that skipped.operations does not name",
                 "publish = 'insert, update, delete, truncate'",
@@ -159,7 +166,7 @@ impl Publication {
 }
 
 impl Survey {
-    async fn take(context: &mut Context) -> Result<Self> {
+    pub async fn take(context: &mut Context) -> Result<Self> {
         // The next session decides what a missing publication means.
         let publication = Publication::find(context).await?;
         let publication =
@@ -201,10 +208,11 @@ impl Survey {
             let name = table.table_name();
 
             if self.alter(context, "DROP", table).await? && is_captured(&context.config, &name)? {
-                context.remarks.record_incident(
-                    &format!("unpublished {name}"),
+                context.remarks.record_drift(
+                    &name.to_string(),
+                    "unpublished",
                     format!("{name} lost its replica identity, and left the publication so that updates still work"),
-                    "It gets a new snapshot when it has one again. Rows that are deleted until then stay in copies.",
+                    "Give it a primary key. It then gets a resync.",
                 );
             }
         }
@@ -235,6 +243,11 @@ impl Survey {
             Err(Failure::Server { .. }) => Ok(false),
             outcome => outcome.map(|_| true),
         }
+    }
+
+    pub fn listed(&self, table: &TableSummary, settings: &Settings) -> ListedTable {
+        let is_filtered = table.has_row_filter || self.publication.lacks_operations(settings);
+        ListedTable { is_filtered, ..ListedTable::new(table.table_name(), table.has_key) }
     }
 
     pub fn inventory(&self) -> Inventory {

@@ -14,8 +14,9 @@ use super::{
     Alteration, Arrival, Backfill, Constraints, DeclaredField, Difference, Entry, History, Identity,
     MOST_FIELDS, Moment, Placed, Presence, Role, Transition, returns::aside_name,
 };
-use crate::evolution::{ColumnId, Stamp};
+use crate::evolution::{ColumnId, ColumnType, Stamp};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
 
 /// Where a field of a record goes.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -56,9 +57,14 @@ impl History {
         arrival: &Arrival<'_>,
         stamp: Option<&Stamp>,
     ) -> Transition {
+        if arrival.role == Role::Log || (stamp.is_none() && self.lineage.is_none()) {
+            return self.follow(fields, arrival);
+        }
+
         let mut history = self.clone();
         history.note_origin(arrival);
-        if arrival.role == Role::Log || history.has_topics || self.entries.len() + fields.len() > MOST_FIELDS
+        let names: BTreeSet<_> = fields.iter().map(|field| field.identity.name.to_lowercase()).collect();
+        if history.has_topics || names.len() < fields.len() || self.entries.len() + fields.len() > MOST_FIELDS
         {
             return self.follow(fields, arrival);
         }
@@ -233,8 +239,16 @@ impl Entry {
         self.identity.name.chars().flat_map(char::to_lowercase).eq(name.chars().flat_map(char::to_lowercase))
     }
 
-    fn can_hold(&self, field: &DeclaredField) -> bool {
-        self.kind.zip(field.kind).is_none_or(|(own, other)| own.join(other).is_some())
+    /// A column of text could hold any later type, but would never equal its source again.
+    fn can_hold(&self, field: &DeclaredField, is_later: bool) -> bool {
+        let types = if is_later { (self.kind, field.kind) } else { (field.kind, self.kind) };
+
+        match types {
+            _ if self.presence == Presence::Unseen || self.kind == field.kind => true,
+            (Some(ColumnType::Text), new) => new == Some(ColumnType::Formatted),
+            (Some(old), Some(new)) => new != ColumnType::Boolean && old.join(new).is_some(),
+            _ => false,
+        }
     }
 }
 
@@ -283,14 +297,14 @@ impl Transition {
         let entries = &mut self.history.entries;
         if let Some(at) = known {
             entries[at].stated.id.get_or_insert_with(|| id.clone());
-            if entries[at].can_hold(field) {
+            if entries[at].can_hold(field, is_current) {
                 return at;
             }
             entries[at].stated.has_former_type = is_current;
         }
 
         let has_former_type = known.is_some() && !is_current;
-        let fits = |entry: &Entry| entry.stated.id.as_ref() == Some(&id) && entry.can_hold(field);
+        let fits = |entry: &Entry| entry.stated.id.as_ref() == Some(&id) && entry.can_hold(field, false);
         if has_former_type && let Some(at) = entries.iter().position(fits) {
             return at;
         }

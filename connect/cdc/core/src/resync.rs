@@ -1,0 +1,183 @@
+//! Decides which snapshots are resyncs, and tells the worker about them (docs/internals/resync.md).
+
+use crate::{
+    Config, ListedTable, TableName, alterations,
+    records::table_topic,
+    settings::{CONTEXT_HEADERS, IGNORES_DROPPED_PARTITIONS, SKIPPED},
+    snapshot::{Demand, KnownTable, Snapshots},
+};
+use klamm_connect_api::{Deletes, Remarks, Result, SnapshotEvent, SourceTable};
+use std::{
+    collections::{BTreeMap, HashMap},
+    sync::Arc,
+    time::Duration,
+};
+use tokio::time::Instant;
+
+/// After a resync, the next one for a cascade waits so many times its duration.
+const CASCADE_PAUSE_FACTOR: u32 = 5;
+/// The next resync would abort the work of the sinks on the last one.
+const CASCADE_PAUSE_MIN: Duration = Duration::from_secs(15);
+
+/// Why all tables get a new snapshot.
+pub struct Restart {
+    pub cause: String,
+    pub is_same_database: bool,
+    pub has_missed_deletes: bool,
+}
+
+pub struct Resyncs {
+    config: Arc<Config>,
+    remarks: Remarks,
+    /// The next listing takes these two. The requests have an id for each table.
+    pub restart: Option<Restart>,
+    pub requests: BTreeMap<String, String>,
+    pub events: Vec<SnapshotEvent>,
+    began_at: HashMap<TableName, Instant>,
+    paused_until: HashMap<TableName, Instant>,
+}
+
+impl Resyncs {
+    pub fn new(config: Arc<Config>, remarks: Remarks, restart: Option<Restart>) -> Self {
+        Self {
+            config,
+            remarks,
+            restart,
+            requests: BTreeMap::new(),
+            events: Vec::new(),
+            began_at: HashMap::new(),
+            paused_until: HashMap::new(),
+        }
+    }
+
+    /// With `adopts_tables`, the tables have had their snapshot, as from Debezium.
+    pub fn list(
+        &mut self,
+        snapshots: &mut Snapshots,
+        tables: Vec<ListedTable>,
+        adopts_tables: bool,
+    ) -> Result<()> {
+        let mut known: HashMap<_, _> =
+            snapshots.progress().map(|(table, is_pending)| (&table.name, (table, is_pending))).collect();
+
+        let mut listed = Vec::new();
+        for mut table in tables {
+            table.is_streamed_whole &= self.restart.is_none();
+            if let Some(restart) = self.restart.as_ref().filter(|restart| restart.has_missed_deletes) {
+                alterations::report_missed_deletes(&self.config, &self.remarks, &table.name, &restart.cause);
+            }
+
+            let is_wanted = !adopts_tables && self.config.wants_snapshot(&table.name)?;
+            let demand = self.decide(&table, known.remove(&table.name), is_wanted)?;
+            listed.push((table, demand));
+        }
+
+        let unfinished =
+            known.into_values().filter(|(table, is_pending)| *is_pending && table.resync.is_some());
+        let unknown = std::mem::take(&mut self.requests).into_keys();
+        let gone = unfinished.map(|(table, _)| table.name.to_string()).chain(unknown);
+        self.events.extend(gone.map(|table| SnapshotEvent::Abandoned { table }));
+
+        self.restart = None;
+        snapshots.list(listed);
+        Ok(())
+    }
+
+    fn decide(
+        &mut self,
+        table: &ListedTable,
+        known: Option<(&KnownTable, bool)>,
+        is_wanted: bool,
+    ) -> Result<Demand> {
+        let name = &table.name;
+        let last_id = known.and_then(|(known, _)| known.resync.as_ref());
+        let is_pending = known.is_some_and(|(_, is_pending)| is_pending);
+        let known = known.map(|(known, _)| known);
+
+        if let Some(id) = self.requests.remove(&name.to_string()).filter(|id| Some(id) != last_id) {
+            return Ok(self.begin(table, id, "it was requested".to_owned()));
+        }
+        let is_resyncing = is_pending && last_id.is_some();
+        if !is_wanted && !is_resyncing {
+            return Ok(Demand::Nothing);
+        }
+
+        let is_renewed = known.map_or(table.cause.is_some(), |known| known.identity != table.identity);
+        let is_paused = self.paused_until.get(name).is_some_and(|until| Instant::now() < *until);
+        let cause = if let Some(restart) = &self.restart {
+            restart.cause.clone()
+        } else if is_renewed && (is_resyncing || !table.is_streamed_whole) {
+            table.cause.clone().unwrap_or_else(|| "its rows may have changed without events".to_owned())
+        } else if known.is_some_and(|known| known.is_stale) && !is_pending && !is_paused {
+            alterations::CASCADED.to_owned()
+        } else {
+            return Ok(Demand::Snapshot);
+        };
+
+        if !self.config.is_outbox(name)? {
+            return Ok(self.begin(table, uuid::Uuid::new_v4().to_string(), cause));
+        }
+        // The user has asked for this snapshot, and the events of a gap would be lost without it.
+        if self.restart.is_some() || is_pending {
+            return Ok(Demand::Snapshot);
+        }
+        self.remarks.record_incident(
+            &format!("outbox {name}"),
+            format!("the outbox {name} may have rows that were not published, because {cause}"),
+            "Insert those rows again. One start with snapshot.mode=always publishes all rows again instead.",
+        );
+        Ok(Demand::Nothing)
+    }
+
+    fn begin(&mut self, table: &ListedTable, id: String, cause: String) -> Demand {
+        self.remarks.state_fact("last repeated snapshot", format!("{}, because {cause}", table.name));
+        self.began_at.insert(table.name.clone(), Instant::now());
+
+        self.events.push(SnapshotEvent::Began {
+            table: source_table(&self.config, table),
+            id: id.clone(),
+            has_missed_deletes: alterations::has_missed_deletes(&self.remarks, &table.name, &cause),
+            cause,
+            is_same_database: self.restart.as_ref().is_none_or(|restart| restart.is_same_database),
+        });
+        Demand::Resync(id)
+    }
+
+    pub fn end(&mut self, table: &TableName, id: String) {
+        if let Some(began_at) = self.began_at.remove(table) {
+            self.paused_until.insert(
+                table.clone(),
+                Instant::now() + CASCADE_PAUSE_MIN.max(began_at.elapsed() * CASCADE_PAUSE_FACTOR),
+            );
+        }
+
+        self.events.push(SnapshotEvent::Ended { table: table.to_string(), id });
+    }
+}
+
+pub fn source_table(config: &Config, table: &ListedTable) -> SourceTable {
+    let settings = &config.settings;
+    // Few users have chosen the default, which skips truncates. A health check reports each of those.
+    let skips = |codes: [&str; 2]| {
+        let has_code = codes.iter().any(|code| settings.list(&SKIPPED).contains(code));
+        (has_code && settings.given(&SKIPPED).is_some())
+            .then(|| format!("{}={}", SKIPPED.name, settings.text(&SKIPPED)))
+    };
+
+    let obstacles = [
+        (!table.has_key).then(|| "it has no key".to_owned()),
+        table.is_filtered.then(|| "its publication leaves out rows or operations".to_owned()),
+        skips(["c", "u"]).map(|setting| format!("{setting} leaves out its changes")),
+    ];
+    let keeps_partitions = settings.flag(&IGNORES_DROPPED_PARTITIONS);
+    let archive = skips(["d", "t"])
+        .or_else(|| keeps_partitions.then(|| format!("{}=true", IGNORES_DROPPED_PARTITIONS.name)));
+
+    SourceTable {
+        name: table.name.to_string(),
+        topic: table_topic(config, &table.name),
+        writer: settings.flag(&CONTEXT_HEADERS).then(|| config.writer(&table.name)),
+        obstacle: obstacles.into_iter().flatten().next(),
+        deletes: archive.map_or(Deletes::Sent, Deletes::Skipped),
+    }
+}

@@ -1,0 +1,95 @@
+//! Reads tables for verify, as the records that a snapshot would send.
+
+use crate::{
+    Config, Database, Limits, Resume, RowReader, TableName, checkpoint::Checkpoints, records::RecordWriter,
+    resync::source_table, snapshot::SnapshotRows,
+};
+use klamm_connect_api::{
+    Context, Error, Page, Position, Result, SourceOffsets, SourceTable, TableReader, async_trait,
+};
+use klamm_connect_core::Record;
+use std::sync::Arc;
+
+const PAGE: Limits = Limits { rows: 4096, bytes: 2 << 20 };
+
+pub struct CaptureReader {
+    database: Arc<dyn Database>,
+    config: Arc<Config>,
+    offsets: Arc<dyn SourceOffsets>,
+    partition: Arc<Position>,
+    checkpoints: Checkpoints,
+    writer: RecordWriter,
+    keeps_null: bool,
+    /// A failed call drops it.
+    rows: Option<Box<dyn RowReader>>,
+    tables: Vec<(TableName, SourceTable)>,
+}
+
+impl CaptureReader {
+    pub async fn open(database: Arc<dyn Database>, config: Arc<Config>, context: &Context) -> Result<Self> {
+        let partition = config.partition();
+        let checkpoints = Checkpoints::new(context.notes.clone(), &context.connector, &partition);
+        let is_new = context.offsets.get(&partition).await?.is_none();
+        let keeps_null = is_new || checkpoints.began_natively(true).await?;
+
+        Ok(Self {
+            writer: RecordWriter::new(&config, partition.clone(), String::new(), keeps_null),
+            offsets: context.offsets.clone(),
+            database,
+            config,
+            partition,
+            checkpoints,
+            keeps_null,
+            rows: None,
+            tables: Vec::new(),
+        })
+    }
+
+    /// The stored state gives the columns the ids that the task gives them.
+    async fn connect(&mut self) -> Result<Box<dyn RowReader>> {
+        let offset = self.offsets.get(&self.partition).await?.unwrap_or_default();
+        let state = self.checkpoints.restore(&offset).await?.database;
+        let resume = Resume { offset: &offset, state: state.as_deref() };
+        let mut rows = self.database.open_reader(&self.config, resume).await?;
+
+        let listed = rows.tables().await?;
+        self.tables =
+            listed.iter().map(|table| (table.name.clone(), source_table(&self.config, table))).collect();
+        Ok(rows)
+    }
+}
+
+#[async_trait]
+impl TableReader for CaptureReader {
+    async fn list(&mut self) -> Result<Vec<SourceTable>> {
+        self.rows = Some(self.connect().await?);
+        Ok(self.tables.iter().map(|(_, table)| table.clone()).collect())
+    }
+
+    async fn read(&mut self, table: &str, after: Option<&str>) -> Result<Page<Record>> {
+        let mut rows = match self.rows.take() {
+            Some(rows) => rows,
+            None => self.connect().await?,
+        };
+        let Some((name, _)) = self.tables.iter().find(|(_, known)| known.name == table) else {
+            return Err(Error::Fatal(format!("the table {table} is not captured")));
+        };
+
+        let (mut chunk, source) = rows.read(name, after, PAGE).await?;
+        self.rows = Some(rows);
+
+        let next = chunk.cursor.take().filter(|_| !chunk.is_last);
+        self.writer.now_ns = chunk.time_us.saturating_mul(1000);
+        self.writer.write_snapshot(SnapshotRows::of(chunk), &source)?;
+        Ok(Page { rows: self.writer.take().into_iter().map(|one| one.record).collect(), next })
+    }
+
+    async fn is_published(&mut self, _: &str) -> Result<bool> {
+        let stored = self.offsets.get(&self.partition).await?;
+        self.rows.as_ref().zip(stored).map_or(Ok(false), |(rows, stored)| rows.is_before(&stored))
+    }
+
+    fn keeps_null(&self) -> bool {
+        self.keeps_null
+    }
+}

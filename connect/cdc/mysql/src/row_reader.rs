@@ -1,0 +1,92 @@
+//! The queries of a snapshot without its stream, for verify.
+
+use crate::{
+    client::Connection,
+    definitions::{Definitions, lookup},
+    failure::{Failure, Result},
+    offset::Offset,
+    server::{Server, shared_name},
+    snapshot::Snapshots,
+    source::{Provenance, Source},
+};
+use klamm_cdc::{Chunk, Config, Limits, ListedTable, Resume, RowReader, TableName};
+use klamm_cdc_mysql_schema::{self as schema, Flavor};
+use klamm_connect_api::{self as api, Position, Remarks, async_trait};
+use klamm_connect_core::Struct;
+use std::sync::Arc;
+
+pub struct MySqlReader {
+    server: Arc<Server>,
+    connection: Connection,
+    definitions: Definitions,
+    snapshots: Snapshots,
+    source: Source,
+}
+
+impl MySqlReader {
+    pub async fn open(config: &Arc<Config>, class: Flavor, resume: Resume<'_>) -> Result<Self> {
+        let (server, connection) = Server::discover(config).await?;
+        let server = Arc::new(server);
+        let definitions = Definitions::restore(&server, Some(resume), &Remarks::default())?;
+
+        Ok(Self {
+            server,
+            connection,
+            definitions,
+            snapshots: Snapshots::default(),
+            source: Source::new(config, class),
+        })
+    }
+}
+
+#[async_trait]
+impl RowReader for MySqlReader {
+    async fn tables(&mut self) -> api::Result<Vec<ListedTable>> {
+        let mut listed = Vec::new();
+
+        for name in self.server.list_tables(&mut self.connection).await? {
+            if self.server.captures(&name)? {
+                let has_key = self.definitions.table(&name).is_none_or(|table| !table.key().is_empty());
+                listed.push(ListedTable::new(shared_name(&name), has_key));
+            }
+        }
+        Ok(listed)
+    }
+
+    async fn read(
+        &mut self,
+        table: &TableName,
+        after: Option<&str>,
+        limits: Limits,
+    ) -> api::Result<(Chunk, Struct)> {
+        let Self { server, connection, definitions, snapshots, source } = self;
+        let name = schema::TableName::new(&table.namespace, &table.table);
+
+        // Only the stream can tell a renamed column, which a mask may have to cover.
+        let current = lookup::read_definition(server, connection, &name).await?;
+        let (current, _) = current.map_err(|cause| Failure::in_table(&name, cause))?;
+        let names =
+            |table: &schema::Table| Vec::from_iter(table.columns.iter().map(|column| column.name.clone()));
+        if definitions
+            .table(&name)
+            .is_none_or(|known| names(known) != names(&current) || known.key() != current.key())
+        {
+            return Err(api::Error::Retriable(format!(
+                "the source has not reached the last DDL of {name} yet"
+            )));
+        }
+
+        let layout = definitions.layout(&name, &current.into())?;
+        let chunk = snapshots.read_after(connection, &name, layout, after, limits).await?;
+        snapshots.high_mark = server.read_head(connection).await?;
+
+        let provenance =
+            Provenance { at: snapshots.high_mark.clone(), micros: chunk.time_us, ..Provenance::default() };
+        Ok((chunk, source.value(&table.namespace, &table.table, &provenance)))
+    }
+
+    fn is_before(&self, offset: &Position) -> api::Result<bool> {
+        let offset = Offset::parse(offset)?;
+        Ok(!offset.is_of_another_server(&self.server.identity) && offset.at >= self.snapshots.high_mark)
+    }
+}
