@@ -178,6 +178,10 @@ impl Zone {
     }
 }
 
+pub fn now_ms() -> i64 {
+    jiff::Timestamp::now().as_millisecond()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -167,6 +167,23 @@ impl Connection {
         rows.iter().map(|row| column(dialect, row)).collect()
     }
 
+    /// The columns in the order of its index. Empty if there is none.
+    pub async fn primary_key(&mut self, table: &TableName) -> Result<Vec<String>, Failure> {
+        const MYSQL: &str = "SELECT column_name FROM information_schema.statistics \
+            WHERE index_name = 'PRIMARY' AND table_schema = ? AND table_name = ? ORDER BY seq_in_index";
+        const POSTGRES: &str = "SELECT attname::text FROM pg_constraint JOIN pg_attribute ON attrelid = conrelid \
+            WHERE contype = 'p' AND conrelid = to_regclass(format('%I.%I', $1, $2)) AND attnum = ANY(conkey) \
+            ORDER BY array_position(conkey, attnum)";
+
+        self.names(if self.dialect == Dialect::MySql { MYSQL } else { POSTGRES }, table).await
+    }
+
+    /// Runs a statement whose parameters are a schema and a table, and returns its first column.
+    pub async fn names(&mut self, sql: &str, table: &TableName) -> Result<Vec<String>, Failure> {
+        let rows = self.run(Statement::new(sql, &[&table.schema, &table.name])).await?;
+        rows.iter().map(|row| Ok(row.text(0)?.to_owned())).collect()
+    }
+
     /// The columns of each unique index in MySQL. Returns `None` for a view, which hides those of its table.
     pub async fn unique_keys(&mut self, table: &TableName) -> Result<Option<Vec<BTreeSet<String>>>, Failure> {
         const VIEW: &str = "SELECT '' FROM information_schema.tables \
@@ -174,7 +191,7 @@ impl Connection {
         const KEYS: &str = "SELECT index_name, column_name FROM information_schema.statistics \
             WHERE non_unique = 0 AND table_schema = ? AND table_name = ?";
 
-        if !self.run(Statement::new(VIEW, &[&table.schema, &table.name])).await?.is_empty() {
+        if !self.names(VIEW, table).await?.is_empty() {
             return Ok(None);
         }
 

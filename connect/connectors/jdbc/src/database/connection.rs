@@ -166,7 +166,20 @@ impl Connection {
     }
 
     pub async fn begin(&mut self) -> Result<(), Failure> {
-        self.command("BEGIN").await?;
+        self.begin_with("BEGIN").await
+    }
+
+    pub async fn begin_read_committed(&mut self) -> Result<(), Failure> {
+        if self.dialect == Dialect::Postgres {
+            return self.begin_with("BEGIN ISOLATION LEVEL READ COMMITTED").await;
+        }
+
+        self.command("SET TRANSACTION ISOLATION LEVEL READ COMMITTED").await?;
+        self.begin().await
+    }
+
+    async fn begin_with(&mut self, sql: &str) -> Result<(), Failure> {
+        self.command(sql).await?;
         self.is_in_transaction = true;
 
         if self.is_pooled
@@ -199,6 +212,19 @@ impl Connection {
 
     pub async fn roll_back(&mut self) -> Result<(), Failure> {
         self.end("ROLLBACK").await
+    }
+
+    /// Lets the transaction outlast a statement that fails. In MySQL it does so anyway.
+    pub async fn set_savepoint(&mut self) -> Result<(), Failure> {
+        if self.dialect == Dialect::MySql { Ok(()) } else { self.command("SAVEPOINT statement").await }
+    }
+
+    pub async fn end_savepoint(&mut self, has_succeeded: bool) -> Result<(), Failure> {
+        match self.dialect {
+            Dialect::MySql => Ok(()),
+            Dialect::Postgres if has_succeeded => self.command("RELEASE statement").await,
+            Dialect::Postgres => self.command("ROLLBACK TO statement; RELEASE statement").await,
+        }
     }
 
     async fn end(&mut self, sql: &str) -> Result<(), Failure> {

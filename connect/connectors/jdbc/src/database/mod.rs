@@ -4,6 +4,7 @@ mod address;
 mod catalog;
 mod connection;
 mod failure;
+mod keyset;
 mod options;
 mod parameters;
 mod query;
@@ -17,6 +18,7 @@ pub use address::Address;
 pub use catalog::{Column, HISTORY_TABLE, MOST_PLACES, TableName, find_column, list_names};
 pub use connection::{Connection, Parameter, Row, Statement};
 pub use failure::{Cause, Failure};
+pub use keyset::Keyset;
 pub use session::Database;
 pub use types::SqlType;
 

@@ -2,10 +2,13 @@
 
 use super::{cell::Encoder, fit, layout::Part, logical};
 use crate::{
-    database::{Dialect, Parameter, SqlType, TableName},
+    database::{Column, Dialect, Parameter, SqlType, TableName},
     rest,
 };
 use klamm_connect_core::{Kind, Logical, Schema, evolution::ColumnType, logical::Meaning};
+
+/// The default collation would take keys that differ in case for the same.
+const MYSQL_KEY_TEXT: &str = "VARCHAR(256) COLLATE utf8mb4_bin";
 
 /// `columns` has the name of each part's column. `default` returns SQL.
 pub fn create_table(
@@ -14,14 +17,20 @@ pub fn create_table(
     columns: &[(String, &Part)],
     default: impl Fn(&Part) -> Option<String>,
 ) -> String {
+    let key_parts = || columns.iter().filter(|(_, part)| part.is_key);
+    let texts =
+        key_parts().filter(|(name, part)| column(dialect, name, part, None).ends_with(MYSQL_KEY_TEXT));
+    let key_text = mysql_key_text(texts.count(), key_parts().count());
+
     let define = |(name, part): &(String, &Part)| {
         let is_required = part.is_key || !(part.schema.optional || part.schema.default.is_some());
         let column = column(dialect, name, part, default(part).as_deref());
+        let column =
+            column.strip_suffix(MYSQL_KEY_TEXT).map(|name| format!("{name}{key_text}")).unwrap_or(column);
         format!("{column}{}", if is_required { " NOT NULL" } else { "" })
     };
     let mut items: Vec<String> = columns.iter().map(define).collect();
-    let key: Vec<String> =
-        columns.iter().filter(|(_, part)| part.is_key).map(|(name, _)| dialect.quote(name)).collect();
+    let key: Vec<String> = key_parts().map(|(name, _)| dialect.quote(name)).collect();
     if !key.is_empty() {
         items.push(format!("PRIMARY KEY ({})", key.join(", ")));
     }
@@ -82,6 +91,31 @@ pub fn wider_type(dialect: Dialect, kind: ColumnType, is_key: bool) -> String {
         (_, Dialect::Postgres) => "TEXT",
     };
     name.to_owned()
+}
+
+/// The changes that columns of MySQL need before they form a key.
+pub fn make_indexable(key: &[Column]) -> Vec<String> {
+    let text = mysql_key_text(key.iter().filter(|column| column.kind == SqlType::Text).count(), key.len());
+    let must_shrink = text != MYSQL_KEY_TEXT && key.iter().any(|column| column.cast == "longtext");
+
+    let change = |column: &Column| {
+        let kind = match &*column.cast {
+            "longtext" => text.clone(),
+            "varchar" if must_shrink => text.clone(),
+            "longblob" => mysql_type(&Schema::of(Kind::Bytes), "", true),
+            _ => return None,
+        };
+        Some(format!("MODIFY {} {kind}", Dialect::MySql.quote(&column.name)))
+    };
+    key.iter().filter_map(change).collect()
+}
+
+/// The type for each of the texts among the parts of a key. An index holds 3072 bytes, and a character takes four.
+fn mysql_key_text(texts: usize, parts: usize) -> String {
+    const OTHER_PART_BYTES: usize = 32;
+    let length = 3072_usize.saturating_sub(OTHER_PART_BYTES * (parts - texts)) / 4 / texts.max(1);
+
+    MYSQL_KEY_TEXT.replace("256", &length.min(256).to_string())
 }
 
 /// Replaces the type in MySQL's definition of a column, and keeps the attributes after it.
@@ -178,8 +212,7 @@ fn mysql_type(schema: &Schema, origin: &str, is_key: bool) -> String {
         (None, Kind::Int64) => "BIGINT",
         (None, Kind::Float32) => "FLOAT",
         (None, Kind::Float64) => "DOUBLE",
-        // The default collation would take keys that differ in case for the same.
-        (None, Kind::String) if is_key => "VARCHAR(256) COLLATE utf8mb4_bin",
+        (None, Kind::String) if is_key => MYSQL_KEY_TEXT,
         (None, Kind::String) => "LONGTEXT",
         (None, Kind::Bytes) if is_key => "VARBINARY(1024)",
         (None, Kind::Bytes) => "LONGBLOB",

@@ -3,9 +3,12 @@
 //! A user may have chosen a narrow type, `NOT NULL` or a key on purpose. So a column that the sink has not created
 //! changes only on [`Evidence`] that the source's table has changed. Neither a value nor a setting is such evidence.
 
-use super::{cell::Encoder, definition, fit, layout::Part, plan::Plan, statement::Action, table::Table};
+use super::{
+    cell::Encoder, definition, fit, layout::Part, plan::Plan, state::TableState, statement::Action,
+    table::Table,
+};
 use crate::database::{Cause, Column, Failure};
-use klamm_connect_core::evolution::{Alteration, Backfill, ColumnType, Difference, History, Moment};
+use klamm_connect_core::evolution::{Alteration, ColumnType, Difference, History, Moment};
 
 /// The parts that a record writes, each with the name of its column.
 pub type Named<'a> = [(String, &'a Part)];
@@ -16,16 +19,18 @@ pub struct Evidence<'a> {
     pub after: &'a History,
     pub at: Moment,
     pub is_from_table: bool,
+    /// The source has stated the ids of its columns, so every change in the history is one of its table.
+    pub is_stated: bool,
 }
 
 impl Evidence<'_> {
     /// True if a difference between the record and the history of this field is a change of the source.
     fn proves_change(&self, name: &str) -> bool {
-        self.is_from_table && self.before.precedes(name, self.at)
+        self.is_stated || (self.is_from_table && self.before.precedes(name, self.at))
     }
 
     fn allows_widening(&self, name: &str, field: ColumnType) -> bool {
-        if self.after.owns(name) {
+        if self.after.owns(name) || self.is_stated {
             return self.after.is_retyped(name) || self.after.is_set_aside(name);
         }
         self.proves_change(name)
@@ -65,9 +70,10 @@ pub async fn create_table(
     table: &mut Table<'_>,
     encoder: &Encoder,
     named: &Named<'_>,
+    filled: &[String],
 ) -> Result<(), Failure> {
     let default = |part: &Part| {
-        let has_default = !part.is_key && Backfill::of(&part.schema) == Backfill::Default;
+        let has_default = !part.is_key && filled.contains(&part.name);
         has_default.then(|| definition::default_of(encoder, part))?
     };
 
@@ -78,15 +84,17 @@ pub async fn create_table(
     }
 }
 
+/// Existing rows get the defaults of the fields in `filled`.
 pub async fn add_columns(
     table: &mut Table<'_>,
     encoder: &Encoder,
     named: &Named<'_>,
-    history: &mut History,
+    filled: &[String],
+    state: &mut TableState,
     now_ms: i64,
 ) -> Result<(), Failure> {
     for (name, part) in named {
-        if table.column(name).is_none() && Backfill::of(&part.schema) == Backfill::Default {
+        if table.column(name).is_none() && filled.contains(&part.name) {
             // MySQL 5.7 has no default for a text.
             let is_filled = match definition::default_of(encoder, part) {
                 Some(default) => match table.add(name, part, Some(&default)).await {
@@ -96,11 +104,11 @@ pub async fn add_columns(
                 None => false,
             };
             if !is_filled {
-                history.add_finding(name, Difference::NoBackfill, now_ms);
+                state.history.add_finding(name, Difference::NoBackfill, now_ms);
             }
         }
 
-        if table.column(name).is_none() && !part.is_key {
+        if table.column(name).is_none() && (!part.is_key || state.is_key_due) {
             table.add(name, part, None).await?;
         }
     }
@@ -110,7 +118,6 @@ pub async fn add_columns(
 /// A table whose primary key has never been that of the records keeps it.
 pub async fn follow_key(
     table: &mut Table<'_>,
-    named: &Named<'_>,
     alterations: &[Alteration],
     evidence: &Evidence<'_>,
 ) -> Result<(), Failure> {
@@ -120,13 +127,25 @@ pub async fn follow_key(
     let is_due =
         alterations.iter().any(|one| matches!(one, Alteration::Rekey { former } if may_replace(former)));
 
-    let key = named.iter().filter(|(_, part)| part.is_key);
-    let key: Option<Vec<_>> = key.map(|(name, part)| Some((table.column(name)?.clone(), *part))).collect();
-
-    match key {
-        Some(key) if is_due => table.replace_key(&key).await,
+    match table.keyset(&Vec::from_iter(evidence.after.key().cloned())) {
+        Some(key) if is_due => table.replace_key(&key, &[]).await,
         _ => Ok(()),
     }
+}
+
+/// Gives the table the key that its source has stated. It becomes the primary key once all rows have it.
+pub async fn establish_key(table: &mut Table<'_>, state: &mut TableState) -> Result<(), Failure> {
+    let Some(key) = table.keyset(&state.key()).filter(|_| !state.former_keys.is_empty()) else {
+        return Ok(());
+    };
+
+    if !table.lacks_values(&key).await? {
+        state.former_keys.clear();
+    }
+    if std::mem::take(&mut state.is_key_due) || state.former_keys.is_empty() {
+        table.replace_key(&key, &state.former_keys).await?;
+    }
+    Ok(())
 }
 
 pub async fn widen_columns(

@@ -1,8 +1,9 @@
-//! Keeps the [`History`] of each table that the sink evolves, in the table `klamm_columns` of the same schema.
+//! Keeps the [`TableState`] of each table that the sink evolves, in the table `klamm_columns` of the same schema.
 
+use super::{state::TableState, table::Table};
 use crate::database::{Cause, Connection, Dialect, Failure, HISTORY_TABLE, Statement, TableName};
 use klamm_connect_api::Remarks;
-use klamm_connect_core::evolution::{Finding, History};
+use klamm_connect_core::evolution::{Difference, Finding};
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
@@ -12,7 +13,7 @@ pub struct Histories {
     connector: String,
     reviewed_ms: i64,
     remarks: Remarks,
-    known: BTreeMap<TableName, Arc<History>>,
+    known: BTreeMap<TableName, Arc<TableState>>,
     /// The schemas in which the user may not store a history. Theirs are only in memory.
     refused: BTreeSet<String>,
 }
@@ -77,12 +78,12 @@ impl Histories {
         Self { connector, reviewed_ms, remarks, known: BTreeMap::new(), refused: BTreeSet::new() }
     }
 
-    pub fn get(&self, table: &TableName) -> Option<&History> {
+    pub fn get(&self, table: &TableName) -> Option<&TableState> {
         self.shared(table).map(Arc::as_ref)
     }
 
     /// It is the same pointer until the history changes.
-    pub fn shared(&self, table: &TableName) -> Option<&Arc<History>> {
+    pub fn shared(&self, table: &TableName) -> Option<&Arc<TableState>> {
         self.known.get(table)
     }
 
@@ -135,9 +136,9 @@ impl Histories {
         &mut self,
         connection: &mut Connection,
         table: &TableName,
-        history: History,
+        state: TableState,
     ) -> Result<(), Failure> {
-        if self.get(table) != Some(&history) && !self.refused.contains(&table.schema) {
+        if self.get(table) != Some(&state) && !self.refused.contains(&table.schema) {
             let values = match connection.dialect {
                 Dialect::MySql => {
                     "(?, ?, ?) ON DUPLICATE KEY UPDATE connector = VALUES(connector), history = VALUES(history)"
@@ -148,7 +149,7 @@ impl Histories {
             };
             let sql =
                 format!("INSERT INTO {} VALUES {values}", store_of(&table.schema).quoted(connection.dialect));
-            let text = serde_json::json!(history).to_string();
+            let text = serde_json::json!(state).to_string();
 
             let outcome = connection.run(Statement::new(sql, &[&table.name, &self.connector, &text])).await;
             if let Err(failure) = refusal(connection, outcome).await? {
@@ -156,29 +157,51 @@ impl Histories {
             }
         }
 
-        self.remember(table, history);
+        self.remember(table, state);
         Ok(())
+    }
+
+    /// Stores the state, and makes the renames that are due.
+    pub async fn store_and_rename(
+        &mut self,
+        table: &mut Table<'_>,
+        state: &mut TableState,
+    ) -> Result<(), Failure> {
+        loop {
+            self.store(table.connection, &table.name, state.clone()).await?;
+            if state.due_renames.is_empty() {
+                return Ok(());
+            }
+
+            let (from, to) = state.due_renames.remove(0);
+            table.rename(&from, &to).await?;
+
+            // A user has added a column with the new name.
+            if table.column(&from).is_some_and(|column| Some(column) != table.column(&to)) {
+                state.history.add_finding(&to, Difference::Replaces(from), crate::time::now_ms());
+            }
+        }
     }
 
     /// Returns true if the history is new to this task.
     fn accept(&mut self, table: &TableName, text: &str) -> Result<bool, Failure> {
-        let history = serde_json::from_str(text).map_err(|error| {
+        let state = serde_json::from_str(text).map_err(|error| {
             Failure::other(format!("the row for {table} in {HISTORY_TABLE} is damaged ({error}). Delete it."))
         })?;
-        Ok(self.remember(table, history))
+        Ok(self.remember(table, state))
     }
 
-    fn remember(&mut self, table: &TableName, mut history: History) -> bool {
-        history.dismiss_findings(self.reviewed_ms);
+    fn remember(&mut self, table: &TableName, mut state: TableState) -> bool {
+        state.history.dismiss_findings(self.reviewed_ms);
         let subject = format!("columns of {table}");
-        match Finding::notice(history.findings(), &table.to_string()) {
+        match Finding::notice(state.history.findings(), &table.to_string()) {
             Some((problem, remedy)) => self.remarks.notify(&subject, problem, remedy),
             None => self.remarks.withdraw(&subject),
         }
 
-        let is_new = self.get(table) != Some(&history);
+        let is_new = self.get(table) != Some(&state);
         if is_new {
-            self.known.insert(table.clone(), Arc::new(history));
+            self.known.insert(table.clone(), Arc::new(state));
         }
         is_new
     }

@@ -90,7 +90,7 @@ pub fn parts(settings: &Settings, record: &SinkRecord) -> Result<Vec<Part>, Stri
     Ok(parts)
 }
 
-fn key_parts(settings: &Settings, record: &SinkRecord) -> Result<Vec<Part>, String> {
+pub fn key_parts(settings: &Settings, record: &SinkRecord) -> Result<Vec<Part>, String> {
     let names = settings.list(&keys::PK_FIELDS);
     let part = |name: &str, schema, place| Part {
         name: name.to_owned(),

@@ -1,6 +1,8 @@
 //! Writes records to tables.
 
 pub mod cell;
+mod compare;
+mod copy;
 mod definition;
 mod evolve;
 mod fit;
@@ -8,9 +10,12 @@ mod histories;
 mod keys;
 mod layout;
 mod logical;
+mod lookup;
+mod misfits;
 mod names;
 mod plan;
 mod planner;
+mod state;
 mod statement;
 mod table;
 mod task;
@@ -89,6 +94,10 @@ impl Plugin for Sink {
         let address = Address::of(settings).map_err(|problem| Error::Fatal(problem.to_string()))?;
         let (settings, doubt) = legacy::sink::resolve(settings, &address, context).await?;
         Ok(Task::Sink(Box::new(task::Task::new(settings, address, doubt, context))))
+    }
+
+    fn keeps_copies(&self) -> bool {
+        true
     }
 }
 

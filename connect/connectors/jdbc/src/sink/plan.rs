@@ -6,26 +6,32 @@ use super::{
     fit, keys,
     layout::Part,
     logical,
+    state::TableState,
     statement::{Action, Row, Target},
     table::Table,
 };
 use crate::{
-    database::{Cause, Column, Failure, TableName, list_names},
+    database::{Cause, Column, Failure, Parameter, TableName, list_names},
     legacy::doubt::Doubt,
     rest::Rest,
 };
 use klamm_connect_api::SinkRecord;
 use klamm_connect_core::{
     SchemaRef, Settings,
-    evolution::{ALLOW_ROUNDING, ColumnType, DeclaredField, History, Identity, is_unavailable},
+    evolution::{
+        ALLOW_ROUNDING, COLUMNS_HEADER, ColumnType, DeclaredField, Identity, Stamp, Target as StatedTarget,
+        UNCHANGED_HEADER, header_text, is_unavailable, unchanged_fields,
+    },
 };
 use std::sync::Arc;
 
 pub struct Plan {
     pub target: Target,
+    /// While rows lack a new key: the target for [`Action::Adopt`], with the positions of its columns in `target`.
+    pub adoption: Option<(Target, Vec<usize>)>,
     /// Only with `auto.evolve`.
     pub basis: Option<Basis>,
-    /// The parts for which the records have Debezium's placeholder of an unchanged value.
+    /// The parts for which the records leave out an unchanged value.
     pub unavailable: Vec<Part>,
     /// Those parts are not written, so a row keeps their values.
     pub replaces_rows: bool,
@@ -36,11 +42,14 @@ pub struct Plan {
     allows_rounding: bool,
     key_schema: Option<SchemaRef>,
     value_schema: Option<SchemaRef>,
+    stamp_text: Option<String>,
 }
 
 /// The history on which a plan was made, and what it said about the plan's first record.
 pub struct Basis {
-    pub history: Arc<History>,
+    pub state: Arc<TableState>,
+    pub stamp: Option<Stamp>,
+    pub targets: Option<Vec<StatedTarget>>,
     pub fields: Vec<DeclaredField>,
     pub former_columns: Vec<String>,
     /// The fields that are not written.
@@ -55,8 +64,15 @@ struct Binding {
     is_retyped: bool,
 }
 
-fn lacks_value(part: &Part, record: &SinkRecord) -> bool {
-    !part.is_key && is_unavailable(&part.value(record))
+pub fn stamp_text(record: &SinkRecord) -> Option<&str> {
+    header_text(&record.record.headers, COLUMNS_HEADER)
+}
+
+/// Returns the test for the parts that a record leaves out, by Debezium's placeholder or by a header.
+fn left_out(record: &SinkRecord) -> impl Fn(&Part) -> bool {
+    let unchanged =
+        header_text(&record.record.headers, UNCHANGED_HEADER).map(unchanged_fields).unwrap_or_default();
+    move |part: &Part| !part.is_key && (unchanged.contains(&part.name) || is_unavailable(&part.value(record)))
 }
 
 impl Plan {
@@ -74,7 +90,7 @@ impl Plan {
             "update" => Action::Update,
             _ => Action::Insert,
         };
-        let (unavailable, available) = parts.iter().cloned().partition(|part| lacks_value(part, record));
+        let (unavailable, available) = parts.iter().cloned().partition(left_out(record));
 
         Self {
             target: Target {
@@ -86,6 +102,7 @@ impl Plan {
                 conflict: Vec::new(),
                 is_guarded: false,
             },
+            adoption: None,
             basis: None,
             unavailable,
             replaces_rows,
@@ -95,6 +112,7 @@ impl Plan {
             allows_rounding: settings.flag(&ALLOW_ROUNDING),
             key_schema: record.record.key.schema.clone(),
             value_schema: record.record.value.schema.clone(),
+            stamp_text: stamp_text(record).map(str::to_owned),
         }
     }
 
@@ -103,7 +121,8 @@ impl Plan {
     }
 
     /// Finds the column of each part.
-    pub fn bind(&mut self, table: &Table<'_>, named: &Named<'_>, history: &History) -> Result<(), Failure> {
+    pub fn bind(&mut self, table: &Table<'_>, named: &Named<'_>, state: &TableState) -> Result<(), Failure> {
+        let history = &state.history;
         for (name, part) in named {
             if self.keeps_value(part) {
                 continue;
@@ -131,11 +150,21 @@ impl Plan {
         }
 
         // After a rewind, the records can have a key that the table has given up.
-        let key: Vec<String> = history.key().cloned().collect();
-        if !key.is_empty() && table.has_key(&key) {
-            self.target.conflict = table.key();
+        if let Some(key) = table.keyset(&state.key()).filter(|_| state.follows_key(table)) {
+            self.target.conflict = key.columns.into_iter().map(|column| column.name).collect();
         }
+        self.adoption = state.former_keys.first().and_then(|former| self.plan_adoption(former));
         Ok(())
+    }
+
+    fn plan_adoption(&self, former_key: &[String]) -> Option<(Target, Vec<usize>)> {
+        let mut positions = self.target.positions(former_key)?;
+        let mut added = self.target.positions(&self.target.conflict)?;
+        added.retain(|at| !positions.contains(at));
+        positions.extend(&added);
+
+        (!added.is_empty())
+            .then(|| (self.target.select(Action::Adopt, &positions, former_key.len()), positions))
     }
 
     /// For a record of the same topic.
@@ -144,11 +173,14 @@ impl Plan {
             (Some(ours), Some(theirs)) => Arc::ptr_eq(ours, theirs) || ours == theirs,
             _ => ours.is_none() && theirs.is_none(),
         };
+        let is_left_out = left_out(record);
+
         (self.target.action == Action::Delete) == record.record.value.value.is_null()
             && same(&self.key_schema, &record.record.key.schema)
             && same(&self.value_schema, &record.record.value.schema)
-            && self.unavailable.iter().all(|part| lacks_value(part, record))
-            && !self.available.iter().any(|part| lacks_value(part, record))
+            && self.stamp_text.as_deref() == stamp_text(record)
+            && self.unavailable.iter().all(&is_left_out)
+            && !self.available.iter().any(&is_left_out)
     }
 
     pub fn row(
@@ -159,38 +191,49 @@ impl Plan {
         index: usize,
     ) -> Result<Row, Failure> {
         let mut row = Row { index, cells: Vec::with_capacity(self.bindings.len()), rounded: Vec::new() };
-        for (Binding { part, narrow_type, is_retyped }, column) in
-            self.bindings.iter().zip(&self.target.columns)
-        {
-            let value = part.value(record);
-            let default = part.schema.default.as_ref().filter(|_| self.uses_defaults && value.is_null());
-            let value = default.unwrap_or(&value);
-            if part.is_key && value.is_null() {
-                return Err(Failure::new(
-                    Cause::Row,
-                    format!("{} belongs to the primary key, and is null", part.name),
-                ));
-            }
-            if let Some(doubt) = doubt {
-                doubt.check(value, column)?;
-            }
-
-            let bad = |why: String| Failure::new(Cause::Row, why).during(format_args!("field {}", part.name));
-            let converted = logical::convert(&encoder.times, &part.schema, value, column)
-                .map_err(|error| bad(error.0))?;
-            let converted =
-                converted.or_else(|| is_retyped.then(|| logical::widen(&part.schema, value, column))?);
-            let value = converted.as_ref().unwrap_or(value);
-            let parameter =
-                encoder.parameter(value, Rest::find(&record.record.headers, &part.name), column.kind);
-            let parameter = parameter.map_err(bad)?;
-
-            if narrow_type.is_some_and(|kind| fit::is_misfit(kind, value, &parameter)) {
-                row.rounded.push(row.cells.len());
-            }
+        for at in 0..self.bindings.len() {
+            let (parameter, is_rounded) = self.cell(at, encoder, doubt, record)?;
+            row.rounded.extend(is_rounded.then_some(at));
             row.cells.push(parameter);
         }
         Ok(row)
+    }
+
+    /// Returns the parameter for one column of the target, and whether the column would round it.
+    pub fn cell(
+        &self,
+        at: usize,
+        encoder: &Encoder,
+        doubt: Option<&Doubt>,
+        record: &SinkRecord,
+    ) -> Result<(Parameter, bool), Failure> {
+        let Binding { part, narrow_type, is_retyped } = &self.bindings[at];
+        let column = &self.target.columns[at];
+
+        let value = part.value(record);
+        let default = part.schema.default.as_ref().filter(|_| self.uses_defaults && value.is_null());
+        let value = default.unwrap_or(&value);
+        if part.is_key && value.is_null() {
+            return Err(Failure::new(
+                Cause::Row,
+                format!("{} belongs to the primary key, and is null", part.name),
+            ));
+        }
+        if let Some(doubt) = doubt {
+            doubt.check(value, column)?;
+        }
+
+        let bad = |why: String| Failure::new(Cause::Row, why).during(format_args!("field {}", part.name));
+        let converted =
+            logical::convert(&encoder.times, &part.schema, value, column).map_err(|error| bad(error.0))?;
+        let converted =
+            converted.or_else(|| is_retyped.then(|| logical::widen(&part.schema, value, column))?);
+        let value = converted.as_ref().unwrap_or(value);
+        let parameter = encoder.parameter(value, Rest::find(&record.record.headers, &part.name), column.kind);
+        let parameter = parameter.map_err(bad)?;
+
+        let is_rounded = narrow_type.is_some_and(|kind| fit::is_misfit(kind, value, &parameter));
+        Ok((parameter, is_rounded))
     }
 }
 
@@ -198,7 +241,7 @@ pub fn missing_table(table: &TableName) -> String {
     format!("the table {table} does not exist. Create it, or set auto.create=true")
 }
 
-fn find_column<'a>(table: &'a Table<'_>, name: &str, part: &Part) -> Result<&'a Column, Failure> {
+pub fn find_column<'a>(table: &'a Table<'_>, name: &str, part: &Part) -> Result<&'a Column, Failure> {
     let found = Identity::of(name, &part.schema).names().find_map(|name| table.column(name));
 
     found.ok_or_else(|| {

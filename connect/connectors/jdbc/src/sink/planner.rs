@@ -8,15 +8,19 @@ use super::{
     keys,
     layout::{self, Part},
     names::{find_table, fold},
-    plan::{Basis, Plan, missing_table},
+    plan::{Basis, Plan, missing_table, stamp_text},
+    state::{TableState, is_same_key},
     statement::{Action, Target},
     table::Table,
 };
-use crate::database::{Cause, Connection, Dialect, Failure};
+use crate::{
+    database::{Address, Cause, Connection, Database, Dialect, Failure, Statement},
+    time::now_ms,
+};
 use klamm_connect_api::{Context, Remarks, SinkRecord};
 use klamm_connect_core::{
     Settings, common,
-    evolution::{self, Arrival, Backfill, DeclaredField, History, Identity, Moment, Role, Transition},
+    evolution::{self, Arrival, Backfill, DeclaredField, History, Identity, Moment, Role, Stamp, Transition},
 };
 use std::{
     collections::{BTreeSet, HashMap},
@@ -27,18 +31,16 @@ const PLANS_OF_A_TOPIC: usize = 16;
 
 pub struct Planner {
     settings: Settings,
+    connector: String,
+    address: Address,
     remarks: Remarks,
     pub histories: Histories,
     plans: HashMap<Arc<str>, Vec<Arc<Plan>>>,
     /// No record in the tables has a later timestamp.
     newest_ms: i64,
-    replaces_rows: bool,
+    pub replaces_rows: bool,
     /// A column has another name, type or meaning now, so the plans that were handed out are wrong.
     pub has_altered: bool,
-}
-
-fn now_ms() -> i64 {
-    jiff::Timestamp::now().as_millisecond()
 }
 
 /// Debezium names the schema of a row `PREFIX.SCHEMA.TABLE.Value`.
@@ -55,12 +57,14 @@ fn is_from_table(record: &SinkRecord) -> bool {
 }
 
 impl Planner {
-    pub fn new(settings: Settings, context: &Context) -> Self {
+    pub fn new(settings: Settings, address: Address, context: &Context) -> Self {
         let reviewed_ms = settings.number(&evolution::REVIEWED);
         let replaces_rows = matches!(settings.choice(&keys::INSERT_MODE), "upsert" | "update")
             && settings.choice(&keys::PK_MODE) != "kafka";
 
         Self {
+            connector: context.connector.clone(),
+            address,
             remarks: context.remarks.clone(),
             histories: Histories::new(context.connector.clone(), reviewed_ms, context.remarks.clone()),
             plans: HashMap::new(),
@@ -84,7 +88,9 @@ impl Planner {
         record: &SinkRecord,
     ) -> Result<Arc<Plan>, Failure> {
         let topic = &record.record.topic;
-        let arrival = self.arrive(record);
+        let arrival = self.arrival(record);
+        self.newest_ms = self.newest_ms.max(arrival.at.time_ms);
+
         let plans = self.plans.get(topic).map_or(&[][..], Vec::as_slice);
         if let Some(plan) =
             plans.iter().rfind(|plan| plan.fits(record) && self.agrees_with_history(plan, &arrival))
@@ -92,8 +98,12 @@ impl Planner {
             return Ok(plan.clone());
         }
 
-        let plan = Arc::new(self.prepare(connection, encoder, record, &arrival).await?);
-        if !plan.target.columns.is_empty() {
+        let lock = self.exclude_other_tasks(stamp_text(record).is_some()).await?;
+        let plan = self.prepare(connection, encoder, record, &arrival).await;
+        lock.close().await;
+
+        let plan = Arc::new(plan?);
+        if !plan.target.columns.is_empty() || plan.basis.is_some() {
             let plans = self.plans.entry(topic.clone()).or_default();
             if plans.len() == PLANS_OF_A_TOPIC {
                 plans.remove(0);
@@ -103,11 +113,83 @@ impl Planner {
         Ok(plan)
     }
 
-    fn arrive<'a>(&mut self, record: &'a SinkRecord) -> Arrival<'a> {
+    /// Only one task may make a rename. The lock has a connection of its own, so that it outlasts the commits of
+    /// `ALTER TABLE` and cannot leak into a pool.
+    async fn exclude_other_tasks(&self, is_needed: bool) -> Result<Database, Failure> {
+        let mut database = Database::new(self.address.clone());
+        if !is_needed || !self.settings.flag(&keys::EVOLVE) || self.settings.read(&common::TASKS_MAX) == 1 {
+            return Ok(database);
+        }
+
+        let sql = match self.address.dialect {
+            Dialect::MySql => "SELECT CONCAT(GET_LOCK(SHA2(?, 256), 30))",
+            Dialect::Postgres => "SELECT '1' FROM pg_advisory_xact_lock(hashtext('klamm'), hashtext($1))",
+        };
+        let connection = database.connection().await?;
+        connection.begin().await?;
+        if connection.row(Statement::new(sql, &[&self.connector])).await?.text(0)? != "1" {
+            return Err(Failure::new(Cause::Outage, "another task is altering a table"));
+        }
+        Ok(database)
+    }
+
+    /// The table of this topic equals its source.
+    pub async fn confirm(&mut self, connection: &mut Connection, topic: &str) -> Result<(), Failure> {
+        if !self.settings.flag(&keys::EVOLVE) {
+            return Ok(());
+        }
+
+        let lock = self.exclude_other_tasks(true).await?;
+        let (name, columns) = find_table(&self.settings, connection, topic).await?;
+        let mut table = Table::new(connection, name, columns).await?;
+        self.histories.open(table.connection, &table.name).await?;
+
+        if let Some(mut state) = self.histories.get(&table.name).filter(|state| !state.is_key_due).cloned() {
+            state.history.dismiss_findings(i64::MAX);
+            state.is_key_confirmed = true;
+            self.histories.store_and_rename(&mut table, &mut state).await?;
+
+            evolve::establish_key(&mut table, &mut state).await?;
+            self.histories.store(table.connection, &table.name, state).await?;
+        }
+        lock.close().await;
+        Ok(())
+    }
+
+    /// Finds the columns that the parts of a record have now, without following its schema.
+    pub fn locate<'a>(
+        &self,
+        history: &History,
+        record: &SinkRecord,
+        parts: &'a [Part],
+    ) -> Vec<(String, &'a Part)> {
+        let named = self.name(parts);
+        let stamp = self.stamp(record);
+
+        // An old record may have a type whose column was set aside.
+        let old = stamp.as_ref().filter(|stamp| history.is_ahead_of(stamp));
+        match old.and_then(|_| history.follow_stamp(&declare(&named), &self.arrival(record), old).targets) {
+            Some(targets) => targets.into_iter().map(|target| target.column).zip(parts).collect(),
+            None => named
+                .iter()
+                .map(|(name, part)| (history.column_of(name, stamp.as_ref()).to_owned(), *part))
+                .collect(),
+        }
+    }
+
+    fn name<'a>(&self, parts: &'a [Part]) -> Vec<(String, &'a Part)> {
+        parts.iter().map(|part| (fold(&self.settings, self.address.dialect, &part.name), part)).collect()
+    }
+
+    fn stamp(&self, record: &SinkRecord) -> Option<Stamp> {
+        let stamp = Stamp::parse(stamp_text(record)?)?;
+        Some(stamp.with_names(|name| fold(&self.settings, self.address.dialect, name)))
+    }
+
+    fn arrival<'a>(&self, record: &'a SinkRecord) -> Arrival<'a> {
         let (topic, partition) = &record.origin.partition;
         let at = Moment { time_ms: record.record.timestamp.unwrap_or(-1), sequence: record.origin.offset };
         let is_newest = at.time_ms > self.newest_ms;
-        self.newest_ms = self.newest_ms.max(at.time_ms);
 
         let role = match self.replaces_rows {
             true if is_database_row(record) => Role::Replica,
@@ -126,20 +208,30 @@ impl Planner {
     }
 
     fn agrees_with_history(&self, plan: &Plan, arrival: &Arrival<'_>) -> bool {
-        let Some(Basis { history, fields, former_columns, superseded, is_settled }) = &plan.basis else {
+        let Some(Basis { state, stamp, targets, fields, former_columns, superseded, is_settled }) =
+            &plan.basis
+        else {
             return true;
         };
-        if self.histories.shared(&plan.target.table).is_none_or(|current| !Arc::ptr_eq(current, history)) {
+        if self.histories.shared(&plan.target.table).is_none_or(|current| !Arc::ptr_eq(current, state)) {
             return false;
         }
         if plan.target.action == Action::Delete {
             return true;
         }
 
+        let history = &state.history;
+        let is_repeated = || {
+            let transition = history.follow_stamp(fields, arrival, stamp.as_ref());
+            transition.history == *history && transition.targets == *targets
+        };
+        if targets.is_some() {
+            return *is_settled || is_repeated();
+        }
+
         history.former_columns(arrival.at).eq(former_columns.iter().map(String::as_str))
             && superseded.iter().all(|field| history.is_superseded(field, arrival.at))
-            && ((*is_settled && history.ignores(arrival))
-                || history.follow(fields, arrival).history == **history)
+            && ((*is_settled && history.ignores(arrival)) || is_repeated())
     }
 
     async fn prepare(
@@ -152,8 +244,7 @@ impl Planner {
         let dialect = connection.dialect;
         let bad = |why| Failure::new(Cause::Row, why);
         let parts = layout::parts(&self.settings, record).map_err(bad)?;
-        let named: Vec<_> =
-            parts.iter().map(|part| (fold(&self.settings, dialect, &part.name), part)).collect();
+        let named = self.name(&parts);
         named.iter().try_for_each(|(name, _)| dialect.check_name(name)).map_err(bad)?;
 
         let (name, columns) = find_table(&self.settings, connection, &record.record.topic).await?;
@@ -175,85 +266,163 @@ impl Planner {
         }
         if is_new && evolves {
             // This replaces the history of a dropped table, and marks the columns as the sink's own.
-            let fields: Vec<_> = named.iter().map(|(name, part)| declare(name, part)).collect();
-            let history = self.with_key_settings(History::default()).follow(&fields, arrival).history;
-            self.histories.store(table.connection, &table.name, history).await?;
+            let empty = self.with_key_settings(TableState::default()).history;
+            let transition = empty.follow_stamp(&declare(&named), arrival, self.stamp(record).as_ref());
+            let filled = filled_fields(&parts, &transition);
+            self.histories.store(table.connection, &table.name, transition.history.into()).await?;
 
-            evolve::create_table(&mut table, encoder, &named).await?;
+            evolve::create_table(&mut table, encoder, &named, &filled).await?;
         } else if is_new {
             table.create(&named, |_| None).await?;
         }
 
         if evolves {
-            self.evolve(&mut table, encoder, &mut plan, &named, arrival, is_from_table(record)).await?;
+            self.evolve(&mut table, encoder, &mut plan, &parts, arrival, record).await?;
         } else {
-            plan.bind(&table, &named, &History::default())?;
+            plan.bind(&table, &named, &TableState::default())?;
         }
         self.check_key(table.connection, &mut plan.target).await?;
         self.check_defaults(record, &parts);
         Ok(plan)
     }
 
-    fn with_key_settings(&self, mut history: History) -> History {
+    fn with_key_settings(&self, mut state: TableState) -> TableState {
         let fields = self.settings.list(&keys::PK_FIELDS).join(",");
-        history.choose_key(format!("{}:{fields}", self.settings.choice(&keys::PK_MODE)));
-        history
+        state.history.choose_key(format!("{}:{fields}", self.settings.choice(&keys::PK_MODE)));
+        state
     }
 
-    /// The history is stored last, so a task that dies in between finds the same alterations again.
+    /// The history is stored last, so a task that dies in between finds the same alterations again. Stated ones cannot
+    /// be repeated, and are stored first ([`TableState`]).
     async fn evolve(
         &mut self,
         table: &mut Table<'_>,
         encoder: &Encoder,
         plan: &mut Plan,
-        named: &Named<'_>,
+        parts: &[Part],
         arrival: &Arrival<'_>,
-        is_from_table: bool,
+        record: &SinkRecord,
     ) -> Result<(), Failure> {
         let stored = self.histories.get(&table.name).cloned();
-        let stored =
-            stored.unwrap_or_else(|| History::of_columns(table.columns.iter().map(|column| &column.name)));
-        let stored = self.with_key_settings(stored);
-        self.histories.store(table.connection, &table.name, stored.clone()).await?;
+        let stored = stored
+            .unwrap_or_else(|| History::of_columns(table.columns.iter().map(|column| &column.name)).into());
+        let mut stored = self.with_key_settings(stored);
+        self.histories.store_and_rename(table, &mut stored).await?;
 
-        let action = plan.target.action;
-        let fields: Vec<_> = named.iter().map(|(name, part)| declare(name, part)).collect();
-        let Transition { mut history, alterations, is_settled } = match action {
-            Action::Delete => {
-                Transition { history: stored.clone(), alterations: Vec::new(), is_settled: true }
-            }
-            _ => stored.follow(&fields, arrival),
+        let stamp = self.stamp(record);
+        let mut named = self.name(parts);
+        let fields = declare(&named);
+        let located = self.locate(&stored.history, record, parts);
+        let is_skipped = self.skips_key(table, &stored, &located, record);
+
+        let transition = match plan.target.action {
+            Action::Delete => Transition::unchanged(stored.history.clone()),
+            _ => stored.history.follow_stamp(&fields, arrival, stamp.as_ref()),
         };
+        let filled = filled_fields(parts, &transition);
+        let Transition { history, alterations, is_settled, targets } = transition;
+        let mut state = TableState { history, ..stored.clone() };
+        let is_stated = targets.is_some();
+        self.has_altered |= !alterations.is_empty();
 
-        for (name, _) in named.iter().filter(|(name, _)| table.column(name).is_some() && !stored.owns(name)) {
-            history.inherit(name);
+        for (name, _) in
+            named.iter().filter(|(name, _)| table.column(name).is_some() && !stored.history.owns(name))
+        {
+            state.history.inherit(name);
         }
 
-        evolve::rename_columns(table, &alterations).await?;
-        let former_columns = history.former_columns(arrival.at).map(str::to_owned).collect();
+        let mut superseded = Vec::new();
+        if let Some(targets) = &targets {
+            state.schedule(&alterations, stored.follows_key(table));
+            if !alterations.is_empty() {
+                self.histories.store_and_rename(table, &mut state).await?;
+            }
+            named = targets.iter().map(|target| target.column.clone()).zip(parts).collect();
+        } else if plan.target.action == Action::Delete {
+            named = located;
+        } else {
+            evolve::rename_columns(table, &alterations).await?;
+            superseded.extend(
+                fields.iter().filter(|field| state.history.is_superseded(field, arrival.at)).cloned(),
+            );
+            named.retain(|(name, _)| superseded.iter().all(|field| field.identity.name != *name));
+            named = evolve::find_columns(table, &named, &state.history, arrival.at);
+        }
 
-        let mut superseded = fields.clone();
-        superseded.retain(|field| history.is_superseded(field, arrival.at));
-        let mut named = named.to_vec();
-        named.retain(|(name, _)| superseded.iter().all(|field| field.identity.name != *name));
+        if !is_skipped {
+            evolve::add_columns(table, encoder, &named, &filled, &mut state, arrival.now_ms).await?;
 
-        let named = evolve::find_columns(table, &named, &history, arrival.at);
-        evolve::add_columns(table, encoder, &named, &mut history, arrival.now_ms).await?;
+            let after = &state.history.clone();
+            let is_from_table = is_from_table(record);
+            let evidence =
+                Evidence { before: &stored.history, after, at: arrival.at, is_from_table, is_stated };
+            evolve::widen_columns(table, &named, &evidence).await?;
+            if state.is_key_due {
+                evolve::establish_key(table, &mut state).await?;
+            } else {
+                evolve::follow_key(table, &alterations, &evidence).await?;
+            }
+            evolve::relax_columns(table, &named, plan, &evidence).await?;
+            evolve::drop_defaults(table, &evidence).await?;
+            self.report_refusals(table);
 
-        let evidence = Evidence { before: &stored, after: &history, at: arrival.at, is_from_table };
-        evolve::widen_columns(table, &named, &evidence).await?;
-        evolve::follow_key(table, &named, &alterations, &evidence).await?;
-        evolve::relax_columns(table, &named, plan, &evidence).await?;
-        evolve::drop_defaults(table, &evidence).await?;
-        self.report_refusals(table);
+            plan.bind(table, &named, &state)?;
+        }
 
-        plan.bind(table, &named, &history)?;
-        self.has_altered |= !alterations.is_empty();
-        self.histories.store(table.connection, &table.name, history).await?;
+        let former_columns = state.history.former_columns(arrival.at).map(str::to_owned).collect();
+        self.histories.store(table.connection, &table.name, state).await?;
 
-        let history = self.histories.shared(&table.name).cloned();
-        plan.basis = history.map(|history| Basis { history, fields, former_columns, superseded, is_settled });
+        let state = self.histories.shared(&table.name).cloned();
+        plan.basis = state.map(|state| Basis {
+            state,
+            stamp,
+            targets,
+            fields,
+            former_columns,
+            superseded,
+            is_settled,
+        });
         Ok(())
+    }
+
+    /// True for a record with another key than the table's that cannot be applied. Its source takes a snapshot after
+    /// a change of the key, or asks for one.
+    ///
+    /// A new key moves a row to another partition, so a record of the former key can arrive after a later one. An
+    /// archive applies it where it can, because no snapshot has its deleted rows.
+    fn skips_key(
+        &self,
+        table: &Table<'_>,
+        state: &TableState,
+        located: &Named<'_>,
+        record: &SinkRecord,
+    ) -> bool {
+        let Some(stamp) = self.stamp(record).filter(|_| state.follows_key(table)) else { return false };
+
+        if !state.history.is_ahead_of(&stamp) {
+            let is_unknown = |(name, part): &(String, &Part)| {
+                let types = state.history.kind(name).zip(fit::field_type(part));
+                table.column(name).is_none()
+                    || types.is_some_and(|(column, field)| column.join(field).is_none())
+            };
+            return record.record.value.value.is_null() && located.iter().any(is_unknown);
+        }
+
+        let key = state.key();
+        let own_key =
+            Vec::from_iter(located.iter().filter(|(_, part)| part.is_key).map(|(name, _)| name.clone()));
+        let has_value =
+            |name: &String| located.iter().any(|(own, part)| own == name && !part.schema.optional);
+        let is_archived = !self.settings.flag(&keys::DELETE) && key.iter().all(has_value);
+        let is_skipped = !is_same_key(&key, &own_key) && !is_archived;
+
+        if is_skipped && !state.is_key_confirmed {
+            let problem =
+                format!("{} has a new key, and late records with the former one were skipped", table.name);
+            let remedy = "Run `klamm connect resync` for the source's table.";
+            self.remarks.record_drift(&record.origin.partition.0, "former key", problem, remedy);
+        }
+        is_skipped
     }
 
     fn report_refusals(&self, table: &Table<'_>) {
@@ -267,7 +436,7 @@ impl Planner {
     /// rows without an error.
     async fn check_key(&self, connection: &mut Connection, target: &mut Target) -> Result<(), Failure> {
         let is_exposed = target.dialect == Dialect::MySql && target.action == Action::Upsert;
-        if !is_exposed || !self.settings.flag(&keys::CHECK_KEYS) {
+        if !is_exposed || target.columns.is_empty() || !self.settings.flag(&keys::CHECK_KEYS) {
             return Ok(());
         }
 
@@ -306,13 +475,26 @@ impl Planner {
     }
 }
 
-fn declare(name: &str, part: &Part) -> DeclaredField {
-    DeclaredField {
+/// The fields whose default is also their value in the rows that are older than their column.
+fn filled_fields(parts: &[Part], transition: &Transition) -> Vec<String> {
+    let backfill = |at: usize| match &transition.targets {
+        Some(targets) => targets[at].backfill,
+        None => Backfill::of(&parts[at].schema),
+    };
+    (0..parts.len())
+        .filter(|at| backfill(*at) == Backfill::Default)
+        .map(|at| parts[at].name.clone())
+        .collect()
+}
+
+fn declare(named: &Named<'_>) -> Vec<DeclaredField> {
+    let fields = named.iter().map(|(name, part)| DeclaredField {
         identity: Identity::of(name, &part.schema),
         kind: fit::field_type(part),
         generation: part.generation,
         backfill: Backfill::of(&part.schema),
         is_required: !part.schema.optional,
         is_key: part.is_key,
-    }
+    });
+    fields.collect()
 }

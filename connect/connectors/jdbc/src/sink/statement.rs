@@ -1,6 +1,6 @@
 //! The statements that write many rows at once.
 
-use crate::database::{Column, Dialect, Parameter, Statement, TableName};
+use crate::database::{Column, Dialect, Parameter, Statement, TableName, find_column};
 use std::collections::HashSet;
 
 /// MySQL counts the parameters of a statement in 16 bits.
@@ -20,6 +20,8 @@ pub enum Action {
     Delete,
     /// Counts the rows that have the keys.
     Count,
+    /// Finds rows by a former key, and sets the rest of their present key where that is NULL and still free.
+    Adopt,
 }
 
 #[derive(Clone)]
@@ -46,6 +48,12 @@ pub struct Row {
 }
 
 impl Row {
+    /// For [`Target::select`].
+    pub fn select(&self, positions: &[usize]) -> Self {
+        let cells = positions.iter().map(|at| self.cells[*at].clone()).collect();
+        Self { index: self.index, cells, rounded: Vec::new() }
+    }
+
     /// An upper limit of its bytes in a request.
     pub fn size(&self) -> usize {
         let size = |cell: &Parameter| match cell {
@@ -62,6 +70,17 @@ impl Target {
     pub fn with_action(&self, action: Action) -> Self {
         let columns = if action == Action::Count { &self.columns[..self.keys] } else { &self.columns[..] };
         Self { action, columns: columns.to_vec(), ..self.clone() }
+    }
+
+    /// Has the columns at these positions, of which so many are the key.
+    pub fn select(&self, action: Action, positions: &[usize], keys: usize) -> Self {
+        let columns = positions.iter().map(|at| self.columns[*at].clone()).collect();
+        Self { action, columns, keys, ..self.clone() }
+    }
+
+    /// Returns `None` unless it has all these columns.
+    pub fn positions(&self, names: &[String]) -> Option<Vec<usize>> {
+        names.iter().map(|name| find_column(&self.columns, name)).collect()
     }
 
     /// The number of the first rows that one statement takes.
@@ -82,7 +101,7 @@ impl Target {
         let count = distinct.take(most).take_while(fits).count().max(1);
         match (self.dialect, self.action) {
             (Dialect::Postgres, _) => count,
-            (Dialect::MySql, Action::Update) => 1,
+            (Dialect::MySql, Action::Update | Action::Adopt) => 1,
             // Each number of rows is another prepared statement.
             (Dialect::MySql, _) => 1 << count.min(MOST_PARAMETERS / self.columns.len().max(1)).max(1).ilog2(),
         }
@@ -122,6 +141,12 @@ impl Target {
                     is_row()
                 )
             }
+            Action::Adopt => {
+                parameters.rotate_left(self.keys);
+                let assignments = join(others, ", ", |name| format!("{name} = ?"));
+                let lacks_key = join(others, " OR ", |name| format!("{name} IS NULL"));
+                format!("UPDATE IGNORE {table} SET {assignments} WHERE {} AND ({lacks_key})", is_row())
+            }
             Action::Count => {
                 format!(
                     "SELECT CONCAT(COUNT(*)) FROM {table} WHERE {}",
@@ -157,6 +182,10 @@ impl Target {
         let is_row = join(key, " AND ", |number| format!("t.{} = {}", names[*number], value(number)));
         let conflict =
             format!("ON CONFLICT ({})", join(&self.conflict, ", ", |name| self.dialect.quote(name)));
+        let update = || {
+            let assignments = join(others, ", ", |number| format!("{} = {}", names[*number], value(number)));
+            format!("UPDATE {table} t SET {assignments} FROM {input} WHERE {is_row}")
+        };
         let sql = match self.action {
             Action::Insert => insert,
             Action::Upsert if others.is_empty() => format!("{insert} {conflict} DO NOTHING"),
@@ -164,10 +193,17 @@ impl Target {
                 let assignments = join(&names[self.keys..], ", ", |name| format!("{name} = EXCLUDED.{name}"));
                 format!("{insert} {conflict} DO UPDATE SET {assignments}")
             }
-            Action::Update => {
-                let assignments =
-                    join(others, ", ", |number| format!("{} = {}", names[*number], value(number)));
-                format!("UPDATE {table} t SET {assignments} FROM {input} WHERE {is_row}")
+            Action::Update => update(),
+            Action::Adopt => {
+                let lacks_key = join(others, " OR ", |number| format!("t.{} IS NULL", names[*number]));
+                let mut new_key = numbers.clone();
+                new_key.retain(|number| self.conflict.contains(&self.columns[*number].name));
+                let is_taken =
+                    join(&new_key, " AND ", |number| format!("o.{} = {}", names[*number], value(number)));
+                format!(
+                    "{} AND ({lacks_key}) AND NOT EXISTS (SELECT FROM {table} o WHERE {is_taken})",
+                    update()
+                )
             }
             Action::Count => {
                 format!(
@@ -177,9 +213,13 @@ impl Target {
             Action::Delete => format!("DELETE FROM {table} t USING {input} WHERE {is_row}"),
         };
 
+        Statement { sql, parameters: self.arrays(rows) }
+    }
+
+    pub fn arrays(&self, rows: &[Row]) -> Vec<Parameter> {
         let column =
-            |number: &usize| rows.iter().map(|row| text(&row.cells[*number]).map(str::to_owned)).collect();
-        Statement { sql, parameters: numbers.iter().map(|number| Parameter::Texts(column(number))).collect() }
+            |number: usize| rows.iter().map(|row| text(&row.cells[number]).map(str::to_owned)).collect();
+        (0..self.columns.len()).map(|number| Parameter::Texts(column(number))).collect()
     }
 
     fn names(&self) -> Vec<String> {
@@ -191,6 +231,6 @@ fn text(cell: &Parameter) -> Option<&str> {
     if let Parameter::Text(text) = cell { Some(text) } else { None }
 }
 
-fn join<T>(items: &[T], separator: &str, sql: impl Fn(&T) -> String) -> String {
+pub fn join<T>(items: &[T], separator: &str, sql: impl Fn(&T) -> String) -> String {
     items.iter().map(sql).collect::<Vec<_>>().join(separator)
 }

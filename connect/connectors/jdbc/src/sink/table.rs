@@ -1,8 +1,8 @@
 //! A table of the database, and the statements that alter it. Each change can be repeated after a crash.
 
-use super::{definition, layout::Part};
+use super::{definition, layout::Part, statement::join};
 use crate::database::{
-    Cause, Column, Connection, Dialect, Failure, SqlType, Statement, TableName, find_column,
+    Cause, Column, Connection, Dialect, Failure, Keyset, SqlType, Statement, TableName, find_column,
 };
 use klamm_connect_core::evolution::ColumnType;
 use std::collections::BTreeSet;
@@ -133,27 +133,53 @@ impl<'a> Table<'a> {
         self.alter_if_allowed(&change).await
     }
 
-    /// The database refuses a key that is null or not unique in the existing rows.
-    pub async fn replace_key(&mut self, key: &[(Column, &Part)]) -> Result<(), Failure> {
-        const CONSTRAINT: &str =
-            "SELECT conname::text FROM pg_constraint WHERE contype = 'p' AND conrelid = $1::regclass";
-        let dialect = self.dialect();
+    pub fn keyset(&self, names: &[String]) -> Option<Keyset> {
+        Keyset::new(self.dialect(), &self.name, &self.columns, names)
+    }
 
-        let mut changes = Vec::new();
-        if dialect == Dialect::Postgres {
-            let row = self.connection.row(Statement::new(CONSTRAINT, &[&self.name.quoted(dialect)])).await?;
-            changes.push(format!("DROP CONSTRAINT {}", dialect.quote(row.text(0)?)));
-        } else {
-            changes.push("DROP PRIMARY KEY".to_owned());
-            for (column, part) in
-                key.iter().filter(|(column, _)| ["longtext", "longblob"].contains(&&*column.cast))
-            {
-                changes.push(format!("MODIFY {}", definition::column(dialect, &column.name, part, None)));
+    /// True if the key is NULL in some row.
+    pub async fn lacks_values(&mut self, key: &Keyset) -> Result<bool, Failure> {
+        let table = self.name.quoted(self.dialect());
+        let sql = format!("SELECT '' FROM {table} WHERE NOT ({}) LIMIT 1", key.completeness());
+
+        Ok(!self.connection.run(Statement::new(sql, &[])).await?.is_empty())
+    }
+
+    /// With `former_keys`, the key allows NULL, and each of them gets an index. The database refuses a key that is not
+    /// unique in the existing rows.
+    pub async fn replace_key(&mut self, key: &Keyset, former_keys: &[Vec<String>]) -> Result<(), Failure> {
+        const MYSQL: &str = "SELECT DISTINCT index_name FROM information_schema.statistics \
+            WHERE (index_name = 'PRIMARY' OR index_name LIKE 'klamm_key_%') AND table_schema = ? AND table_name = ?";
+        const POSTGRES: &str = "SELECT conname::text FROM pg_constraint \
+            WHERE (contype = 'p' OR conname LIKE 'klamm_key_%') AND conrelid = to_regclass(format('%I.%I', $1, $2))";
+
+        let dialect = self.dialect();
+        let (sql, object) =
+            if dialect == Dialect::MySql { (MYSQL, "INDEX") } else { (POSTGRES, "CONSTRAINT") };
+        let present = self.connection.names(sql, &self.name).await?;
+        let mut changes =
+            Vec::from_iter(present.iter().map(|name| format!("DROP {object} {}", dialect.quote(name))));
+        changes.extend(definition::make_indexable(&key.columns));
+
+        // In PostgreSQL, all indexes of a schema need different names.
+        let index = format!("klamm_key_{}", jiff::Timestamp::now().as_nanosecond());
+        let list = |columns: &[Column]| join(columns, ", ", |column| dialect.quote(&column.name));
+        changes.push(match former_keys {
+            [] => format!("ADD PRIMARY KEY ({})", list(&key.columns)),
+            _ => format!("ADD CONSTRAINT {index} UNIQUE ({})", list(&key.columns)),
+        });
+
+        for (number, former) in former_keys.iter().filter_map(|names| self.keyset(names)).enumerate() {
+            let mut columns = former.columns.clone();
+            if dialect == Dialect::MySql {
+                changes.push(format!("ADD INDEX {index}_{number} ({})", list(&columns)));
+            } else {
+                // Only a constraint adds an index here. With the whole key it restricts nothing.
+                columns.extend(key.columns.iter().filter(|column| !former.columns.contains(column)).cloned());
+                changes.push(format!("ADD CONSTRAINT {index}_{number} UNIQUE ({})", list(&columns)));
             }
         }
-
-        let names: Vec<String> = key.iter().map(|(column, _)| dialect.quote(&column.name)).collect();
-        self.alter(&format!("{}, ADD PRIMARY KEY ({})", changes.join(", "), names.join(", "))).await
+        self.alter(&changes.join(", ")).await
     }
 
     /// Returns what follows the name of the column. MySQL drops each attribute that a `MODIFY` does not repeat.
@@ -255,6 +281,5 @@ async fn read_self_filling(
         Dialect::Postgres => format!("{SELF_FILLING} table_schema = $1::name AND table_name = $2::name"),
     };
 
-    let rows = connection.run(Statement::new(sql, &[&table.schema, &table.name])).await?;
-    rows.iter().map(|row| Ok(row.text(0)?.to_owned())).collect()
+    Ok(connection.names(&sql, table).await?.into_iter().collect())
 }

@@ -10,9 +10,15 @@
 
 use super::{
     cell::Encoder,
+    copy::KeyedTable,
     keys,
+    lookup::Finder,
+    misfits::Misfits,
+    names::find_table,
+    plan::stamp_text,
     planner::Planner,
-    statement::{Action, Target},
+    statement::Target,
+    table::Table,
     transaction::{self, Rejects, Run},
 };
 use crate::{
@@ -21,26 +27,14 @@ use crate::{
     mapping::Mapping,
 };
 use klamm_connect_api::{
-    Context, Error, Misfit, Rejected, Remarks, Result, SinkRecord, SinkTask, async_trait,
+    Context, Copies, CopyTable, Depth, Error, Lookup, Page, Rejected, Result, RowId, SinkRecord, SinkTask,
+    StoredRow, async_trait,
 };
-use klamm_connect_core::Settings;
-use std::{collections::BTreeMap, mem::take, sync::Arc};
-
-const ROUNDED: Misfit = Misfit {
-    cause: "rounded",
-    remedy: "The database has rounded the values. Widen the column with ALTER TABLE, and restart the task. With \
-             insert.mode=upsert, reset the offsets of the sink to correct the rows. If the rounding is intended, set \
-             klamm.allow.rounding=true, and restart the task.",
-};
-const UNAVAILABLE: Misfit = Misfit {
-    cause: "unavailable",
-    remedy: "Debezium has left out an unchanged large value, and no row had it. Give the source's table REPLICA \
-             IDENTITY FULL, and take a new snapshot.",
-};
-const UNMATCHED: Misfit = Misfit {
-    cause: "unmatched",
-    remedy: "An update has found no row with its key, or several. Use insert.mode=upsert and a unique key, and reset \
-             the offsets of the sink. If this is intended, set klamm.check.keys=false, and restart the task.",
+use klamm_connect_core::{DataError, Settings};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    mem::take,
+    sync::Arc,
 };
 
 pub struct Task {
@@ -49,7 +43,9 @@ pub struct Task {
     encoder: Encoder,
     doubt: Option<Doubt>,
     planner: Planner,
-    remarks: Remarks,
+    misfits: Misfits,
+    /// The open transaction has locked rows of this table.
+    locked: Option<KeyedTable>,
     /// The notices of earlier tasks are still to be read.
     must_recall: bool,
     /// The bytes that the server accepts in a request. It closes the connection after more, which looks like an outage.
@@ -61,13 +57,14 @@ pub struct Task {
 #[async_trait]
 impl SinkTask for Task {
     async fn put(&mut self, records: &[SinkRecord]) -> Result<Vec<Rejected>> {
+        if self.locked.is_some() {
+            self.disconnect();
+        }
         if records.is_empty() && !self.must_recall {
             return Ok(Vec::new());
         }
-        let rejected = self.write(records).await.map_err(|failure| {
-            self.database.disconnect();
-            self.planner.forget_plans();
-            self.largest_request = None;
+        let rejected = self.write_versions(records).await.map_err(|failure| {
+            self.disconnect();
             // The first repetition only replaces the plans.
             Error::from(failure.counted(&mut self.changes, self.settings.number(&keys::RETRIES) + 1))
         })?;
@@ -82,14 +79,95 @@ impl SinkTask for Task {
     fn deletes_rows(&self) -> bool {
         self.settings.flag(&keys::DELETE)
     }
+
+    fn copies(&mut self) -> Option<&mut dyn Copies> {
+        Some(self)
+    }
+}
+
+#[async_trait]
+impl Copies for Task {
+    async fn describe(&mut self, topic: &str) -> Result<Option<CopyTable>> {
+        let outcome = self.find_copy(topic).await;
+
+        Ok(self.settle(outcome)?.map(|copy| CopyTable {
+            name: copy.name.to_string(),
+            key_version: copy.key_version(),
+            applies_deletes: self.deletes_rows(),
+        }))
+    }
+
+    async fn look_up(&mut self, topic: &str, records: &[SinkRecord], depth: Depth) -> Result<Vec<Lookup>> {
+        let work = async {
+            let copy = self.require_copy(topic).await?;
+            let connection = self.database.connection().await?;
+            if self.locked.is_none() {
+                connection.begin().await?;
+            }
+
+            let finder = Finder {
+                settings: &self.settings,
+                planner: &self.planner,
+                encoder: &self.encoder,
+                copy: &copy,
+                depth,
+            };
+            let answers = finder.look_up(connection, records).await?;
+            if self.locked.is_none() {
+                connection.commit().await?;
+            }
+            Ok(answers)
+        };
+        let outcome = work.await;
+        self.settle(outcome)
+    }
+
+    async fn scan(&mut self, topic: &str, after: Option<&str>) -> Result<Page<StoredRow>> {
+        let work =
+            async { self.require_copy(topic).await?.scan(self.database.connection().await?, after).await };
+        let outcome = work.await;
+        self.settle(outcome)
+    }
+
+    async fn lock(&mut self, topic: &str, rows: &[RowId]) -> Result<Vec<RowId>> {
+        if self.locked.is_some() {
+            self.disconnect();
+        }
+
+        let work = async {
+            let copy = self.require_copy(topic).await?;
+            self.locked.insert(copy).lock(self.database.connection().await?, rows).await
+        };
+        let outcome = work.await;
+        self.settle(outcome)
+    }
+
+    async fn delete(&mut self, _topic: &str, rows: &[RowId]) -> Result<()> {
+        let copy =
+            self.locked.take().ok_or_else(|| Error::Restart("the lock on the rows was lost".to_owned()))?;
+
+        let outcome = async { copy.delete(self.database.connection().await?, rows).await }.await;
+        self.settle(outcome)
+    }
+
+    async fn clear_notices(&mut self, topic: &str) -> Result<()> {
+        let work = async {
+            let Some(copy) = self.find_copy(topic).await? else { return Ok(()) };
+            self.misfits.forget_gaps(&copy.name.name);
+            self.planner.confirm(self.database.connection().await?, topic).await
+        };
+        let outcome = work.await;
+        self.settle(outcome)
+    }
 }
 
 impl Task {
     pub fn new(settings: Settings, address: Address, doubt: Option<Doubt>, context: &Context) -> Self {
         let encoder = Encoder::new(&settings, &address, Mapping::given(&settings).unwrap_or(Mapping::JAVA));
         Self {
-            planner: Planner::new(settings.clone(), context),
-            remarks: context.remarks.clone(),
+            planner: Planner::new(settings.clone(), address.clone(), context),
+            misfits: Misfits::new(&settings, context.remarks.clone()),
+            locked: None,
             must_recall: settings.flag(&keys::EVOLVE),
             settings,
             database: Database::new(address),
@@ -98,6 +176,69 @@ impl Task {
             largest_request: None,
             changes: 0,
         }
+    }
+
+    fn disconnect(&mut self) {
+        self.database.disconnect();
+        self.planner.forget_plans();
+        self.largest_request = None;
+        self.locked = None;
+    }
+
+    /// What the database refuses ends the resync or the verify, and not the task.
+    fn settle<T>(&mut self, outcome: Result<T, Failure>) -> Result<T> {
+        outcome.inspect_err(|_| self.disconnect()).map_err(|failure| match Error::from(failure) {
+            Error::Fatal(why) => DataError(why).into(),
+            error => error,
+        })
+    }
+
+    async fn find_copy(&mut self, topic: &str) -> Result<Option<KeyedTable>, Failure> {
+        if !self.planner.replaces_rows {
+            return Ok(None);
+        }
+
+        self.prepare_session().await?;
+        let connection = self.database.connection().await?;
+        let (name, columns) = find_table(&self.settings, connection, topic).await?;
+
+        // Opening a history ends the transaction.
+        let histories = &mut self.planner.histories;
+        if self.locked.is_some() {
+            histories.refresh(connection, &name).await?;
+        } else if self.settings.flag(&keys::EVOLVE) {
+            histories.open(connection, &name).await?;
+        }
+
+        let state = histories.shared(&name).cloned().unwrap_or_default();
+        KeyedTable::new(&self.settings, Table::new(connection, name, columns).await?, state).await
+    }
+
+    async fn require_copy(&mut self, topic: &str) -> Result<KeyedTable, Failure> {
+        self.find_copy(topic).await?.ok_or_else(|| Failure::other(format!("{topic} has no table with a key")))
+    }
+
+    /// Commits before each new version of a source's table. The earlier records may fill the column of its new key.
+    async fn write_versions(&mut self, records: &[SinkRecord]) -> Result<Vec<Rejected>, Failure> {
+        let follows_versions = self.planner.replaces_rows && self.settings.flag(&keys::EVOLVE);
+        let mut versions: BTreeMap<&str, BTreeSet<Option<&str>>> = BTreeMap::new();
+        let mut ends = Vec::new();
+        for (index, record) in records.iter().enumerate() {
+            let seen = versions.entry(&record.record.topic).or_default();
+            if follows_versions && seen.insert(stamp_text(record)) && seen.len() > 1 {
+                ends.push(index);
+            }
+        }
+        ends.push(records.len());
+
+        let mut rejected = Vec::new();
+        let mut start = 0;
+        for end in ends {
+            let own = self.write(&records[start..end]).await?;
+            rejected.extend(own.into_iter().map(|one| Rejected { index: start + one.index, ..one }));
+            start = end;
+        }
+        Ok(rejected)
     }
 
     async fn write(&mut self, records: &[SinkRecord]) -> Result<Vec<Rejected>, Failure> {
@@ -124,7 +265,7 @@ impl Task {
                 outcome?;
                 connection.commit().await?;
                 rejects.rejected.sort_by_key(|rejected| rejected.index);
-                self.report_misfits(&runs, &rejects.rejected);
+                runs.iter().for_each(|run| self.misfits.report(run, &rejects.rejected));
                 return Ok(rejects.rejected);
             }
 
@@ -181,31 +322,6 @@ impl Task {
             }
         }
         Ok(())
-    }
-
-    fn report_misfits(&self, runs: &[Run], rejected: &[Rejected]) {
-        let mut counts = BTreeMap::new();
-        for Run { plan, rows, orphans, unmatched } in runs {
-            let target = &plan.target;
-            if target.action == Action::Update && self.settings.flag(&keys::CHECK_KEYS) {
-                *counts.entry((&target.table, &target.columns[0].name, UNMATCHED)).or_insert(0) += *unmatched;
-            }
-
-            for row in
-                rows.iter().filter(|row| rejected.binary_search_by_key(&row.index, |one| one.index).is_err())
-            {
-                let is_lost = !plan.replaces_rows || orphans.binary_search(&row.index).is_ok();
-                let lost = plan.unavailable.iter().filter(|_| is_lost).map(|part| (UNAVAILABLE, &part.name));
-                let rounded = row.rounded.iter().map(|at| (ROUNDED, &plan.target.columns[*at].name));
-                for (misfit, column) in lost.chain(rounded) {
-                    *counts.entry((&plan.target.table, column, misfit)).or_insert(0) += 1;
-                }
-            }
-        }
-
-        for ((table, column, misfit), count) in counts {
-            self.remarks.count_misfits(misfit, &format!("{}.{column}", table.name), count);
-        }
     }
 
     /// Returns the size of the largest request.

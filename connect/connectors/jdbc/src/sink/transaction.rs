@@ -78,6 +78,10 @@ async fn write_runs(
         orphans.clear();
         *unmatched = 0;
 
+        if let Some((target, positions)) = &plan.adoption {
+            adopt(connection, target, positions, rows, most).await?;
+        }
+
         let mut rows = rows.as_slice();
         while !rows.is_empty() {
             let mut target = update.as_ref().unwrap_or(&plan.target);
@@ -105,6 +109,27 @@ async fn write_runs(
     Ok(())
 }
 
+/// Gives the existing rows their new key, so that the records replace them.
+async fn adopt(
+    connection: &mut Connection,
+    target: &Target,
+    positions: &[usize],
+    rows: &[Row],
+    most: usize,
+) -> Result<(), Failure> {
+    let rows: Vec<Row> = rows.iter().map(|row| row.select(positions)).collect();
+
+    let mut rows = rows.as_slice();
+    while !rows.is_empty() {
+        let (first, rest) = rows.split_at(target.capacity(rows, most));
+        if let Some(statement) = target.statement(first) {
+            connection.execute(statement).await?;
+        }
+        rows = rest;
+    }
+    Ok(())
+}
+
 /// True if the table has the key of each row.
 async fn exist(connection: &mut Connection, target: &Target, rows: &[Row]) -> Result<bool, Failure> {
     let Some(statement) = target.with_action(Action::Count).statement(rows) else { return Ok(false) };
@@ -123,10 +148,7 @@ async fn write_rows(
     let mut pending = vec![rows];
     while let Some(rows) = pending.pop() {
         let Some(statement) = target.statement(rows) else { continue };
-        let needs_savepoint = target.dialect == Dialect::Postgres;
-        if needs_savepoint {
-            connection.command("SAVEPOINT statement").await?;
-        }
+        connection.set_savepoint().await?;
         let failure = match connection.execute(statement).await {
             Ok(found) => {
                 unmatched += found.abs_diff(rows.len() as u64);
@@ -138,10 +160,7 @@ async fn write_rows(
             Err(failure) if failure.cause == Cause::Row => Some(failure),
             Err(failure) => return Err(failure.during(format_args!("cannot write to {}", target.table))),
         };
-        if needs_savepoint {
-            let undo = if failure.is_some() { "ROLLBACK TO statement; " } else { "" };
-            connection.command(&format!("{undo}RELEASE statement")).await?;
-        }
+        connection.end_savepoint(failure.is_none()).await?;
         match (failure, rows) {
             (None, _) => {}
             (Some(failure), [row]) => rejects.add(row.index, failure.during(&target.table).message)?,

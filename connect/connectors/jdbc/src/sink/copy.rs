@@ -1,0 +1,156 @@
+//! Lists, locks and deletes the rows of a table, for resync and verify (docs/internals/resync.md).
+
+use super::{keys, state::TableState, statement::join, table::Table};
+use crate::database::{Cause, Column, Connection, Failure, Keyset, Row, Statement, TableName};
+use klamm_connect_api::{Page, RowId, StoredRow};
+use klamm_connect_core::Settings;
+use serde_json::json;
+use std::sync::Arc;
+
+const PAGE_ROWS: usize = 5000;
+const KEYS_IN_STATEMENT: usize = 500;
+
+pub struct KeyedTable {
+    pub name: TableName,
+    pub columns: Vec<Column>,
+    pub state: Arc<TableState>,
+    /// The first that is not NULL in a row identifies it. Its position is the row's *rank*.
+    keys: Vec<Keyset>,
+}
+
+fn encode(rank: usize, key: &[String]) -> String {
+    json!([rank, key]).to_string()
+}
+
+/// For users, such as `shop=a, id=7`.
+pub fn show_key<'a>(parts: impl Iterator<Item = (&'a String, String)>) -> String {
+    let show = |(name, value): (&String, String)| {
+        if value.contains([',', '"']) { format!("{name}={value:?}") } else { format!("{name}={value}") }
+    };
+    parts.map(show).collect::<Vec<_>>().join(", ")
+}
+
+impl KeyedTable {
+    pub async fn new(
+        settings: &Settings,
+        table: Table<'_>,
+        state: Arc<TableState>,
+    ) -> Result<Option<Self>, Failure> {
+        if state.is_key_due || !state.due_renames.is_empty() {
+            return Err(Failure::new(Cause::Changed, format!("the sink is altering {}", table.name)));
+        }
+
+        let primary = table.connection.primary_key(&table.name).await?;
+        let chosen = settings.list(&keys::PK_FIELDS).into_iter().map(str::to_owned).collect();
+        let Some(key) = [primary, state.key(), chosen].iter().find_map(|names| table.keyset(names)) else {
+            return Ok(None);
+        };
+
+        let former = state.former_keys.iter().filter_map(|names| table.keyset(names));
+        let keys = std::iter::once(key).chain(former).collect();
+        Ok(Some(Self { name: table.name, columns: table.columns, state, keys }))
+    }
+
+    /// Another type can spell the same value differently.
+    pub fn key_version(&self) -> String {
+        let define = |column: &Column| format!("{} {} {:?}", column.name, column.cast, column.column_type());
+        join(&self.keys, "; ", |key| join(&key.columns, ", ", define))
+    }
+
+    /// The expressions for [`KeyedTable::read_id`].
+    pub fn id_expressions(&self) -> String {
+        join(&self.keys, ", ", Keyset::texts)
+    }
+
+    pub fn read_id(&self, row: &Row, mut start: usize) -> Result<Option<RowId>, Failure> {
+        for (rank, keyset) in self.keys.iter().enumerate() {
+            if let Some(key) = keyset.read(row, start)? {
+                return Ok(Some(RowId(encode(rank, &key).into_bytes())));
+            }
+            start += keyset.columns.len();
+        }
+        Ok(None)
+    }
+
+    pub async fn scan(
+        &self,
+        connection: &mut Connection,
+        after: Option<&str>,
+    ) -> Result<Page<StoredRow>, Failure> {
+        let (rank, mut key) =
+            after.map(|after| self.decode(after.as_bytes())).transpose()?.unwrap_or_default();
+        let keyset = &self.keys[rank];
+        let statement = keyset.page(&keyset.texts(), &self.has_rank(rank), &key, PAGE_ROWS);
+
+        let mut rows = Vec::new();
+        for row in connection.run(statement).await? {
+            key = keyset.read(&row, 0)?.expect("the statement selects no NULL");
+            let shown = show_key(keyset.columns.iter().map(|column| &column.name).zip(key.clone()));
+            rows.push(StoredRow {
+                id: RowId(encode(rank, &key).into_bytes()),
+                key: shown,
+                is_from_topic: false,
+            });
+        }
+
+        let next = match rows.len() {
+            PAGE_ROWS => Some(encode(rank, &key)),
+            _ => (rank + 1 < self.keys.len()).then(|| encode(rank + 1, &[])),
+        };
+        Ok(Page { rows, next })
+    }
+
+    /// Begins a transaction that sees the later commits of other tasks.
+    pub async fn lock(&self, connection: &mut Connection, rows: &[RowId]) -> Result<Vec<RowId>, Failure> {
+        connection.begin_read_committed().await?;
+
+        let mut locked = Vec::new();
+        for mut statement in self.statements(&format!("SELECT {}", self.id_expressions()), rows)? {
+            statement.sql.push_str(" FOR UPDATE");
+            for row in connection.run(statement).await? {
+                locked.extend(self.read_id(&row, 0)?);
+            }
+        }
+        Ok(locked)
+    }
+
+    /// Ends the transaction of [`KeyedTable::lock`].
+    pub async fn delete(&self, connection: &mut Connection, rows: &[RowId]) -> Result<(), Failure> {
+        for statement in self.statements("DELETE", rows)? {
+            // Unlike in a batch of records, nothing limits the retries after MySQL's error for a missing right.
+            connection.execute(statement).await.map_err(|failure| {
+                failure.counted(&mut 0, 0).during(format_args!("cannot delete from {}", self.name))
+            })?;
+        }
+        connection.commit().await
+    }
+
+    fn statements(&self, verb: &str, rows: &[RowId]) -> Result<Vec<Statement>, Failure> {
+        let mut by_rank = vec![Vec::new(); self.keys.len()];
+        for RowId(bytes) in rows {
+            let (rank, key) = self.decode(bytes)?;
+            by_rank[rank].push(key);
+        }
+
+        let mut statements = Vec::new();
+        for (rank, keys) in by_rank.iter().enumerate() {
+            let chunks = keys.chunks(KEYS_IN_STATEMENT);
+            statements.extend(chunks.map(|keys| self.keys[rank].for_keys(verb, &self.has_rank(rank), keys)));
+        }
+        Ok(statements)
+    }
+
+    fn has_rank(&self, rank: usize) -> String {
+        let lacks_newer = join(&self.keys[..rank], "", |key| format!(" AND NOT ({})", key.completeness()));
+        format!("{}{lacks_newer}", self.keys[rank].completeness())
+    }
+
+    /// A part of a longer key would match other rows.
+    fn decode(&self, bytes: &[u8]) -> Result<(usize, Vec<String>), Failure> {
+        let fits = |(rank, key): &(usize, Vec<String>)| {
+            self.keys.get(*rank).is_some_and(|keyset| key.is_empty() || key.len() == keyset.columns.len())
+        };
+        let decoded = serde_json::from_slice(bytes).ok().filter(fits);
+        decoded.ok_or_else(|| Failure::new(Cause::Changed, format!("the key of {} has changed", self.name)))
+    }
+}

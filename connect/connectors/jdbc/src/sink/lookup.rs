@@ -1,0 +1,237 @@
+//! Finds the row of each record, and the columns in which they differ. Records are encoded as for a write.
+
+use super::{
+    cell::{Encoder, hex},
+    compare,
+    copy::{KeyedTable, show_key},
+    keys,
+    layout::{self, Part},
+    plan::{Plan, find_column},
+    planner::Planner,
+    state::is_same_key,
+    statement::{Action, Row, Target},
+    table::Table,
+};
+use crate::{
+    database::{Cause, Connection, Dialect, Failure, Parameter, SqlType},
+    rest::Rest,
+};
+use klamm_connect_api::{Depth, Lookup, SinkRecord};
+use klamm_connect_core::Settings;
+
+/// MySQL prepares one `SELECT` for each.
+const MYSQL_ROWS: usize = 64;
+
+pub struct Finder<'a> {
+    pub settings: &'a Settings,
+    pub planner: &'a Planner,
+    pub encoder: &'a Encoder,
+    pub copy: &'a KeyedTable,
+    pub depth: Depth,
+}
+
+/// The records of one plan.
+struct Group {
+    plan: Plan,
+    /// Each part has the name of its column.
+    key: Vec<(String, Part)>,
+    missing: Vec<(String, Part)>,
+    /// The columns that find a row, and those that are compared. It has no key if no row can be found.
+    target: Target,
+    /// The positions of these columns in the plan.
+    positions: Vec<usize>,
+    rows: Vec<Row>,
+}
+
+impl Finder<'_> {
+    /// The caller has begun a transaction.
+    pub async fn look_up(
+        &self,
+        connection: &mut Connection,
+        records: &[SinkRecord],
+    ) -> Result<Vec<Lookup>, Failure> {
+        let table = Table::new(connection, self.copy.name.clone(), self.copy.columns.clone()).await?;
+        let mut groups = Vec::new();
+        let mut answers = Vec::new();
+        for (index, record) in records.iter().enumerate() {
+            answers.push(self.add(&table, &mut groups, record, index).unwrap_or_else(Lookup::Unreadable));
+        }
+
+        let most = if connection.dialect == Dialect::MySql { MYSQL_ROWS } else { usize::MAX };
+        for Group { target, rows, .. } in &groups {
+            let mut rows = rows.as_slice();
+            while !rows.is_empty() {
+                let (first, rest) = rows.split_at(target.capacity(rows, most));
+                self.compare(connection, target, first, &mut answers).await?;
+                rows = rest;
+            }
+        }
+        Ok(answers)
+    }
+
+    /// Adds the record to its group, and returns what is known without its row.
+    fn add(
+        &self,
+        table: &Table<'_>,
+        groups: &mut Vec<Group>,
+        record: &SinkRecord,
+        index: usize,
+    ) -> Result<Lookup, String> {
+        let is_delete = record.record.value.value.is_null();
+        if is_delete && self.settings.choice(&keys::PK_MODE) != "record_key" {
+            return Ok(Lookup::Ignored);
+        }
+
+        let at = groups.iter().rposition(|group| group.plan.fits(record)).unwrap_or(groups.len());
+        if at == groups.len() {
+            groups.push(self.plan(table, record)?);
+        }
+        let group = &mut groups[at];
+        let key = show_key(group.key.iter().map(|(name, part)| (name, self.show(part, record))));
+
+        // A column is added with the first record that has it.
+        let missing = group.missing.iter().filter(|(_, part)| !part.value(record).is_null());
+        let mut differing: Vec<String> = missing.map(|(name, _)| name.clone()).collect();
+
+        let mut cells = Vec::new();
+        for (at, column) in group.positions.iter().zip(&group.target.columns) {
+            let (cell, is_misfit) =
+                group.plan.cell(*at, self.encoder, None, record).unwrap_or((Parameter::Null, true));
+            differing.extend((is_misfit && self.depth == Depth::Values).then(|| column.name.clone()));
+            cells.push(cell);
+        }
+        if group.target.keys > 0 {
+            group.rows.push(Row { index, cells, rounded: Vec::new() });
+        }
+
+        Ok(if is_delete {
+            Lookup::Delete { key, row: None }
+        } else {
+            Lookup::Upsert { key, row: None, differing }
+        })
+    }
+
+    fn plan(&self, table: &Table<'_>, record: &SinkRecord) -> Result<Group, String> {
+        let state = &self.copy.state;
+        let parts = match record.record.value.value.is_null() {
+            true => layout::key_parts(self.settings, record)?,
+            false => layout::parts(self.settings, record)?,
+        };
+        let mut named = self.planner.locate(&state.history, record, &parts);
+        let own = |(name, part): &(String, &Part)| (name.clone(), Part::clone(part));
+        let key: Vec<_> = named.iter().filter(|(_, part)| part.is_key).map(own).collect();
+
+        let has_column = |(name, part): &(String, &Part)| find_column(table, name, part).is_ok();
+        let missing =
+            named.iter().filter(|one| self.depth == Depth::Values && !has_column(one)).map(own).collect();
+        named.retain(has_column);
+
+        let mut plan = Plan::new(self.settings, table, record, &parts, true);
+        plan.bind(table, &named, state).map_err(|failure| failure.message)?;
+
+        // Any other key has no index.
+        let own_key: Vec<String> = key.iter().map(|(name, _)| name.clone()).collect();
+        let former = state.former_keys.iter().find(|former| is_same_key(former, &own_key));
+        let is_whole = plan.target.keys == key.len() || state.follows_key(table);
+        let found = plan.target.positions(former.unwrap_or(&plan.target.conflict)).filter(|_| is_whole);
+        let finding = found.unwrap_or_default();
+
+        let mut positions = finding.clone();
+        if self.depth == Depth::Values {
+            positions.extend((0..plan.target.columns.len()).filter(|at| !finding.contains(at)));
+        }
+
+        // Like an insert, a comparison can have a key twice.
+        let target = plan.target.select(Action::Insert, &positions, finding.len());
+        Ok(Group { plan, key, missing, target, positions, rows: Vec::new() })
+    }
+
+    fn show(&self, part: &Part, record: &SinkRecord) -> String {
+        let value = part.value(record);
+
+        match self.encoder.parameter(&value, Rest::find(&record.record.headers, &part.name), SqlType::Text) {
+            Ok(Parameter::Text(text)) => text,
+            Ok(Parameter::Bytes(bytes)) => hex(&bytes),
+            _ => format!("{value:?}"),
+        }
+    }
+
+    /// A value that its column cannot hold fails the statement. That is halved until the row is alone, and then each
+    /// column is tried by itself.
+    async fn compare(
+        &self,
+        connection: &mut Connection,
+        target: &Target,
+        rows: &[Row],
+        answers: &mut [Lookup],
+    ) -> Result<(), Failure> {
+        let mut pending = vec![rows];
+        while let Some(rows) = pending.pop() {
+            if self.attempt(connection, target, rows, answers).await? {
+                continue;
+            }
+            let [row] = rows else {
+                pending.extend(rows.chunks(rows.len().div_ceil(2)));
+                continue;
+            };
+
+            let columns: Vec<Option<usize>> =
+                [None].into_iter().chain((target.keys..row.cells.len()).map(Some)).collect();
+            for column in columns {
+                let positions: Vec<usize> = (0..target.keys).chain(column).collect();
+                let single = target.select(target.action, &positions, target.keys);
+
+                if !self.attempt(connection, &single, &[row.select(&positions)], answers).await? {
+                    let Some(at) = column else { break };
+                    add_difference(&mut answers[row.index], &target.columns[at].name);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns false if the database refuses a value.
+    async fn attempt(
+        &self,
+        connection: &mut Connection,
+        target: &Target,
+        rows: &[Row],
+        answers: &mut [Lookup],
+    ) -> Result<bool, Failure> {
+        let statement = compare::statement(target, rows, &self.copy.id_expressions());
+        connection.set_savepoint().await?;
+        let found = match connection.run(statement).await {
+            Err(Failure { cause: Cause::Row, .. }) => None,
+            found => Some(found?),
+        };
+        connection.end_savepoint(found.is_some()).await?;
+
+        for result in found.iter().flatten() {
+            let position: usize = result.text(0)?.parse().expect("the statement numbers its rows");
+            let answer = &mut answers[rows[position].index];
+            for (column, flag) in target.columns[target.keys..].iter().zip(result.text(1)?.chars()) {
+                if flag == '0' {
+                    add_difference(answer, &column.name);
+                }
+            }
+
+            let id = self.copy.read_id(result, 2)?;
+            if let Lookup::Upsert { key, row, .. } | Lookup::Delete { key, row } = answer {
+                if row.is_some() && *row != id {
+                    *answer = Lookup::Unreadable(format!("{} has several rows with {key}", self.copy.name));
+                } else {
+                    *row = id;
+                }
+            }
+        }
+        Ok(found.is_some())
+    }
+}
+
+fn add_difference(answer: &mut Lookup, column: &String) {
+    if let Lookup::Upsert { differing, .. } = answer
+        && !differing.contains(column)
+    {
+        differing.push(column.clone());
+    }
+}
