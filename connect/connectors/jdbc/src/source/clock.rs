@@ -3,7 +3,10 @@
 //! In autumn a clock shows one hour twice. Rows of the second pass would be behind a cursor of the first, so a poll
 //! ends at the earliest time that the clock will still show. No zone with inhabitants goes back by more than an hour.
 
-use super::scan::{Axis, Scan};
+use super::{
+    cursor::Cursor,
+    scan::{Axis, Scan},
+};
 use crate::{
     database::{Address, Connection, Dialect, Failure, Statement},
     time::{self, HOUR},
@@ -41,6 +44,18 @@ pub async fn earliest(
         Axis::Utc | Axis::HiddenUtc => Ok(instant),
         Axis::Clock if follows_server => earliest_on_server(connection, instant).await,
         Axis::Clock => Ok(scan.zone().earliest_clock(instant)),
+    }
+}
+
+/// The argument of [`Scan::statement`] for this cursor.
+pub async fn least_shown(
+    connection: &mut Connection,
+    scan: &Scan,
+    cursor: Cursor,
+) -> Result<Option<i64>, Failure> {
+    match (cursor.time, scan.axis()) {
+        (Some(time), Axis::HiddenUtc) => earliest_on_server(connection, time).await.map(Some),
+        _ => Ok(None),
     }
 }
 

@@ -4,15 +4,7 @@
 //! Both are stored before the first record that depends on them, in notes that no change of offsets touches. One note
 //! belongs to a table of a connector. Another has the mapping of the topic, for connectors that come later.
 
-use super::{
-    alterations::{Alteration, KnownColumns},
-    cursor::Cursor,
-    keys,
-    resume::mark_of,
-    scan::Scan,
-    sql,
-    tables::Input,
-};
+use super::{columns::KnownColumns, cursor::Cursor, keys, resume::mark_of, scan::Scan, sql, tables::Input};
 use crate::{
     database::{Connection, Dialect, Failure},
     legacy::{
@@ -21,9 +13,13 @@ use crate::{
         source::{Decision, Inheritance, decide, read_inheritance},
     },
     mapping::Mapping,
+    time::now_ms,
 };
 use klamm_connect_api::{Context, Notes, Position, Remarks, Result};
-use klamm_connect_core::{Settings, evolution::Generation};
+use klamm_connect_core::{
+    Settings,
+    evolution::{Backfill, ColumnChange},
+};
 use klamm_connect_transforms::Chain;
 use serde_json::json;
 use std::collections::BTreeMap;
@@ -46,9 +42,8 @@ pub struct Contract {
     decision: Option<Decision>,
     /// `None` before the table's first poll with this mapping.
     columns: Option<Columns>,
-    known: KnownColumns,
-    /// Of the columns that have the name of a dropped one.
-    generations: BTreeMap<String, Generation>,
+    known: Option<KnownColumns>,
+    writer: String,
 }
 
 impl Contract {
@@ -56,11 +51,13 @@ impl Contract {
     pub async fn load(
         settings: &Settings,
         context: &Context,
-        topic: &str,
+        input: &Input,
         partitions: &[Position],
         offset: Option<&Position>,
     ) -> Result<Self> {
         let Context { notes, connector, .. } = context;
+        let topic: &str = &input.topic(settings);
+        let writer = input.writer(connector);
         let routed = Chain::new(settings).ok().and_then(|chain| chain.route(topic));
         let topic = routed.as_deref().unwrap_or(topic).to_owned();
 
@@ -100,8 +97,8 @@ impl Contract {
             has_unmarked_past: inheritance == Inheritance::Progress && inherited_mark.is_none(),
             decision,
             columns: note.as_ref().filter(|_| has_same_mapping).and_then(read_columns),
-            known: note.as_ref().map(KnownColumns::read).unwrap_or_default(),
-            generations: note.as_ref().and_then(read_generations).unwrap_or_default(),
+            known: note.as_ref().and_then(|note| KnownColumns::read(&writer, note, now_ms().unsigned_abs())),
+            writer,
         })
     }
 
@@ -116,51 +113,54 @@ impl Contract {
         }
     }
 
-    /// Returns the columns that a schema change has set in the rows up to `cursor`.
-    pub async fn altered_columns(
+    /// Describes the columns, and names those that a schema change has set in the rows up to `cursor`.
+    pub async fn describe(
         &self,
         settings: &Settings,
         connection: &mut Connection,
         scan: &Scan,
         cursor: Cursor,
-    ) -> Result<Vec<String>, Failure> {
-        let mut altered = Vec::new();
-        for (index, column) in scan.columns.iter().enumerate() {
-            let Some(probe) = scan.value_up_to(cursor, index) else { break };
+    ) -> Result<(KnownColumns, Vec<String>), Failure> {
+        const OID: &str = "SELECT to_regclass(format('%I.%I', $1, $2))::oid::text";
+        let oid = match (&scan.input, connection.dialect) {
+            (Input::Table(table), Dialect::Postgres) => connection.names(OID, table).await?.pop(),
+            _ => None,
+        };
 
-            let is_added = self.is_added(&column.name);
-            let is_altered = match self.known.judge(&scan.columns, index, is_added) {
-                Alteration::None => is_added && !connection.run(probe).await?.is_empty(),
-                Alteration::Unclear => settings.flag(&keys::REREAD),
-                Alteration::Suspect | Alteration::Converted | Alteration::Replaced => true,
-            };
-            if is_altered {
-                altered.push(column.name.clone());
+        let now_ms = now_ms().unsigned_abs();
+        let rereads = settings.flag(&keys::REREAD);
+        let old =
+            self.known.clone().unwrap_or_else(|| KnownColumns::first(&self.writer, &scan.columns, now_ms));
+        let mut new = old.next(&scan.columns, oid, rereads, now_ms);
+
+        for (index, column) in new.description.columns.iter_mut().enumerate() {
+            // No row has been read.
+            let Some(probe) = scan.value_up_to(cursor, index) else { return Ok((new, Vec::new())) };
+            if old.description.column(column.id).is_none() && !connection.run(probe).await?.is_empty() {
+                column.initial = Backfill::Unknown;
             }
         }
-        Ok(altered)
+
+        // Copies follow a rename with the next record, which an idle table lacks.
+        let mut changes = old.description.compare(&new.description);
+        changes.retain(|(_, change)| rereads || !matches!(change, ColumnChange::Renamed { .. }));
+        Ok((new, changes.into_iter().map(|(name, _)| name).collect()))
     }
 
-    fn is_added(&self, column: &str) -> bool {
-        self.columns.as_ref().is_some_and(|columns| !columns.contains_key(column))
-    }
-
-    /// Makes those fields of `scan` optional that cannot be promised, and stores the result.
-    pub async fn settle(&mut self, settings: &Settings, decision: Decision, scan: &mut Scan) -> Result<()> {
+    /// Makes those fields of `scan` optional that cannot be promised, and gives it the ids of its columns.
+    pub fn apply(&self, settings: &Settings, known: &KnownColumns, scan: &mut Scan) {
         let optional: Vec<usize> =
             (0..scan.columns.len()).filter(|index| self.is_optional(settings, scan, *index)).collect();
+
         scan.make_optional(&optional);
 
-        // Unlike a counter, the time also rises for a connector that replaces this one.
-        let now = Generation(jiff::Timestamp::now().as_millisecond());
-        for (index, name) in scan.columns.iter().map(|column| &column.name).enumerate() {
-            let alteration = self.known.judge(&scan.columns, index, self.is_added(name));
-            if settings.flag(&keys::REREAD) && alteration == Alteration::Replaced {
-                self.generations.insert(name.clone(), now);
-            }
-        }
-        scan.declare_generations(&self.generations);
+        let mut stamp = known.description.stamp();
+        stamp.writer.clone_from(&self.writer);
+        scan.stamp = Some(stamp.header());
+    }
 
+    /// Stores what [`Contract::apply`] has made of `scan`.
+    pub async fn settle(&mut self, decision: Decision, known: KnownColumns, scan: &Scan) -> Result<()> {
         let fields = scan.schema.fields().iter();
         let columns: Columns = fields.map(|field| (field.name.clone(), !field.schema.optional)).collect();
 
@@ -169,15 +169,13 @@ impl Contract {
         note.insert("is_assumed".to_owned(), json!(decision.is_assumed));
         self.notes.put(self.topic_key.clone(), note.clone()).await?;
 
-        let known = self.known.with(&scan.columns);
         known.write(&mut note);
-        note.insert("generations".to_owned(), json!(self.generations).to_string().into());
         note.insert("is_required".to_owned(), json!(columns).to_string().into());
         self.notes.put(self.table_key.clone(), note).await?;
 
         self.decision = Some(decision);
         self.columns = Some(columns);
-        self.known = known;
+        self.known = Some(known);
         self.show(decision);
         Ok(())
     }
@@ -231,8 +229,4 @@ fn read_decision(note: &Position) -> Option<Decision> {
 
 fn read_columns(note: &Position) -> Option<Columns> {
     serde_json::from_str(note.get("is_required")?.as_str()?).ok()
-}
-
-fn read_generations(note: &Position) -> Option<BTreeMap<String, Generation>> {
-    serde_json::from_str(note.get("generations")?.as_str()?).ok()
 }

@@ -203,6 +203,6 @@ pub const ALL: &[Key] = &[
     Key::optional(
         "transaction.isolation.mode",
         Type::Choice(&["DEFAULT", "READ_COMMITTED", "REPEATABLE_READ"]),
-        "No effect: a poll is one statement, for which these levels are the same.",
+        "No effect: a poll reads its new rows in one statement, for which these levels are the same.",
     ),
 ];

@@ -1,16 +1,18 @@
 //! Polls tables, or a query, for rows.
 
-mod alterations;
 mod check;
 pub mod clock;
+mod columns;
 mod contract;
 mod cursor;
 pub mod fields;
 mod keys;
 mod order;
+mod reader;
 pub mod resume;
 mod scan;
 mod select;
+mod snapshot;
 mod sql;
 mod table;
 mod tables;
@@ -25,7 +27,7 @@ pub use tables::Input;
 
 use crate::database::{Address, Database, PARAMETERS, java_only};
 use crate::legacy::predecessor;
-use klamm_connect_api::{About, Context, Direction, Error, Plugin, Result, Task, async_trait};
+use klamm_connect_api::{About, Context, Direction, Error, Plugin, Result, TableReader, Task, async_trait};
 use klamm_connect_core::{Problem, Properties, Settings};
 use std::time::Duration;
 
@@ -97,6 +99,14 @@ impl Plugin for Source {
     async fn start(&self, settings: &Settings, context: &Context) -> Result<Task> {
         let inputs = Input::of_task(settings).map_err(Error::Fatal)?;
         Ok(Task::Source(Box::new(task::start(settings, open(settings)?, inputs, context).await?)))
+    }
+
+    async fn table_reader(
+        &self,
+        settings: &Settings,
+        context: &Context,
+    ) -> Result<Option<Box<dyn TableReader>>> {
+        Ok(Some(Box::new(reader::Reader::new(settings, open(settings)?, context))))
     }
 }
 

@@ -15,10 +15,7 @@ use crate::{
     time::{self, Zone},
 };
 use klamm_connect_api::{Misfit, Position, Remarks};
-use klamm_connect_core::{
-    Data, Field, Header, Kind, Problem, Schema, SchemaRef, Settings, Struct, Value, evolution::Generation,
-};
-use std::collections::BTreeMap;
+use klamm_connect_core::{Data, Field, Header, Kind, Problem, Schema, SchemaRef, Settings, Struct, Value};
 
 /// The parameter of a row's schema that lists, as JSON, the `NOT NULL` columns with optional fields. A connector
 /// that has no note for the topic continues from it.
@@ -56,6 +53,8 @@ pub struct Scan {
     pub schema: SchemaRef,
     /// That of the last row that had NULL in a required field.
     widened: SchemaRef,
+    /// The header with the ids of the columns.
+    pub stamp: Option<Header>,
     pub suffix: String,
     /// Positions in `columns`.
     pub times: Vec<usize>,
@@ -91,6 +90,7 @@ impl Scan {
             kinds: columns.iter().map(|column| decoder.kind(column)).collect(),
             widened: schema.clone(),
             schema,
+            stamp: None,
             suffix: settings.text(&keys::SUFFIX).trim_end_matches(';').to_owned(),
             times,
             id,
@@ -110,16 +110,6 @@ impl Scan {
 
         let mut schema = self.with_optional(|index| indexes.contains(&index));
         schema.parameters.insert(OPTIONAL_PARAMETER.to_owned(), serde_json::json!(names).to_string());
-        self.schema = schema.shared();
-        self.widened = self.schema.clone();
-    }
-
-    pub fn declare_generations(&mut self, generations: &BTreeMap<String, Generation>) {
-        let mut schema = Schema::clone(&self.schema);
-        for (name, Generation(number)) in generations {
-            schema.parameters.insert(Generation::parameter(name), number.to_string());
-        }
-
         self.schema = schema.shared();
         self.widened = self.schema.clone();
     }
@@ -223,6 +213,8 @@ impl Scan {
             headers.extend(rest.map(|rest| rest.header(&column.name)));
             values.push(value);
         }
+        headers.extend(self.stamp.clone());
+
         let schema = self.schema_of(&values, remarks);
         let value = Value::Struct(Struct { schema: schema.clone(), values });
         Ok((Data::new(&schema, value), headers, size))

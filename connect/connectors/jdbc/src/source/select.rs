@@ -26,8 +26,7 @@ impl Scan {
         let time = if is_hidden { self.time("UNIX_TIMESTAMP") } else { shown.clone() };
 
         let mut conditions = Vec::from_iter(id.as_ref().map(|id| format!("{id} IS NOT NULL")));
-        let mut expressions: Vec<String> =
-            self.columns.iter().map(|column| self.decoder.expression(column)).collect();
+        let mut expressions = self.expressions();
         if is_hidden && let (Some(shown), Some(time)) = (&shown, &time) {
             conditions.push(format!("{shown} >= {}", bound.time(least_shown.unwrap_or(FIRST_TIME))));
             expressions.push(format!("CAST(CAST({time} * 1000000 AS SIGNED) AS CHAR)"));
@@ -71,6 +70,30 @@ impl Scan {
         Statement { sql: format!("SELECT {} FROM {rest}", named.join(", ")), parameters: bound.parameters }
     }
 
+    /// The columns, as [`Scan::record`] reads them.
+    pub fn expressions(&self) -> Vec<String> {
+        self.columns.iter().map(|column| self.decoder.expression(column)).collect()
+    }
+
+    /// Selects the rows that no poll up to `end` reads: later ones, and those that have no place in the order.
+    pub fn remainder(&self, end: i64) -> Option<Statement> {
+        let mut bound = self.bound();
+        let mut cases = Vec::from_iter(self.id.map(|index| format!("{} IS NULL", self.name(index))));
+
+        if let Some((shown, time)) = self.time("").zip(self.time_on_axis()) {
+            cases.push(format!("{shown} IS NULL OR {shown} <= {}", bound.time(FIRST_TIME)));
+            cases.push(format!("{time} >= {}", bound.on_axis(end)));
+        }
+
+        let sql = format!(
+            "SELECT {} FROM {} WHERE {}",
+            self.expressions().join(", "),
+            self.source(),
+            cases.join(" OR ")
+        );
+        (!cases.is_empty()).then_some(Statement { sql, parameters: bound.parameters })
+    }
+
     /// Selects a row at a place, whose time is as the session shows it.
     pub fn row_at(&self, cursor: Cursor) -> Statement {
         let mut bound = self.bound();
@@ -101,7 +124,7 @@ impl Scan {
     /// Takes one row that has been read, and selects it if a column is not NULL. `None` before the first row.
     pub fn value_up_to(&self, cursor: Cursor, column: usize) -> Option<Statement> {
         let mut bound = self.bound();
-        let condition = match self.time(if self.axis() == Axis::HiddenUtc { "UNIX_TIMESTAMP" } else { "" }) {
+        let condition = match self.time_on_axis() {
             Some(time) => format!("{time} <= {}", bound.on_axis(cursor.time?)),
             None => format!("{} <= {}", self.name(self.id?), bound.id(cursor.id?)),
         };
@@ -153,6 +176,10 @@ impl Scan {
         let mut each: Vec<String> =
             self.times.iter().map(|index| format!("{function}({})", self.name(*index))).collect();
         if each.len() > 1 { Some(format!("COALESCE({})", each.join(", "))) } else { each.pop() }
+    }
+
+    fn time_on_axis(&self) -> Option<String> {
+        self.time(if self.axis() == Axis::HiddenUtc { "UNIX_TIMESTAMP" } else { "" })
     }
 
     fn bound(&self) -> Bound {

@@ -2,10 +2,12 @@
 
 use super::{
     clock,
+    columns::KnownColumns,
     contract::Contract,
     cursor::{Cursor, Mode},
     keys, resume,
-    scan::{Axis, Scan},
+    scan::Scan,
+    snapshot::Snapshots,
     tables::Input,
     unread::UnreadRows,
 };
@@ -15,7 +17,9 @@ use crate::{
     mapping::Mapping,
     time::SECOND,
 };
-use klamm_connect_api::{Context, MemoryShare, Position, Remarks, Result, SourceOffsets, SourceRecord};
+use klamm_connect_api::{
+    Context, MemoryShare, Position, Remarks, Result, SnapshotEvent, SourceOffsets, SourceRecord,
+};
 use klamm_connect_core::{Record, Settings, Value};
 use std::{sync::Arc, time::Duration};
 use tokio::{
@@ -43,12 +47,18 @@ pub enum Polled {
     Stalled,
 }
 
-pub type Batches = mpsc::Sender<Result<Vec<SourceRecord>>>;
+pub enum Batch {
+    Records(Vec<SourceRecord>),
+    Event(SnapshotEvent),
+}
+
+pub type Batches = mpsc::Sender<Result<Batch>>;
 
 pub struct Table {
     pub input: Input,
     /// The last poll has not found it.
     pub is_missing: bool,
+    pub snapshots: Snapshots,
     topic: Arc<str>,
     partition: Arc<Position>,
     offsets: Arc<dyn SourceOffsets>,
@@ -88,17 +98,18 @@ impl Table {
             }
         }
 
-        let topic = input.topic(settings);
-        let contract = Contract::load(settings, context, &topic, &partitions, offset.as_ref()).await?;
+        let described = input.describe(settings, &context.connector);
+        let contract = Contract::load(settings, context, &input, &partitions, offset.as_ref()).await?;
         Ok(Self {
             input,
             is_missing: false,
-            topic: topic.into(),
+            snapshots: Snapshots::new(described.clone(), offset.as_ref()),
+            topic: described.topic.as_str().into(),
             partition: Arc::new(partitions.swap_remove(0)),
             offsets: context.offsets.clone(),
             offset,
             contract,
-            unread: UnreadRows::new(context.remarks.clone()),
+            unread: UnreadRows::new(context, &described),
             remarks: context.remarks.clone(),
             memory,
             progress: None,
@@ -131,8 +142,8 @@ impl Table {
             Some(_) => return self.read(settings, address, connection, batches).await,
         };
 
-        let altered =
-            self.contract.altered_columns(settings, connection, &progress.scan, progress.cursor).await?;
+        let (known, altered) =
+            self.contract.describe(settings, connection, &progress.scan, progress.cursor).await?;
         if altered.is_empty() || !settings.flag(&keys::REREAD) {
             altered.iter().for_each(|column| self.unread.report_altered(&progress.scan, column));
         } else if self.progress.is_some() {
@@ -140,13 +151,35 @@ impl Table {
         } else {
             // The offset is stored before the new columns, so a task that dies in between still starts over.
             progress.cursor = Cursor::default();
-            let beginning = progress.scan.offset(progress.cursor);
+            self.snapshots.prepare_reread();
+            let beginning = self.snapshots.mark(progress.scan.offset(progress.cursor));
             self.offsets.put(self.partition.clone(), beginning.clone()).await?;
             self.offset = Some(beginning);
         }
 
-        self.adopt(settings, connection, progress).await?;
+        if progress.cursor == Cursor::default() {
+            self.snapshots.begin_reread();
+        }
+        self.adopt(settings, connection, known, progress).await?;
         self.read(settings, address, connection, batches).await
+    }
+
+    /// Returns the scan of a new task, with its cursor. It stores nothing, and leaves the columns locked.
+    pub async fn inspect(
+        &self,
+        settings: &Settings,
+        address: &Address,
+        connection: &mut Connection,
+    ) -> Result<(Scan, Cursor), Failure> {
+        if let Input::Table(table) = &self.input {
+            connection.lock_columns(table).await?;
+        }
+
+        let columns = self.input.columns(connection).await?;
+        let Progress { mut scan, cursor, .. } = self.resume(settings, address, connection, columns).await?;
+        let (known, _) = self.contract.describe(settings, connection, &scan, cursor).await?;
+        self.contract.apply(settings, &known, &mut scan);
+        Ok((scan, cursor))
     }
 
     /// Stores what the next records depend on.
@@ -154,11 +187,13 @@ impl Table {
         &mut self,
         settings: &Settings,
         connection: &mut Connection,
+        known: KnownColumns,
         mut progress: Progress,
     ) -> Result<(), Failure> {
         let Progress { decision, scan, cursor, .. } = &mut progress;
         self.remarks.save_news().await?;
-        self.contract.settle(settings, *decision, scan).await?;
+        self.contract.apply(settings, &known, scan);
+        self.contract.settle(*decision, known, scan).await?;
 
         // The mark gives the offset one meaning, also for workers that read no notes.
         let needs_mark = self.progress.is_none() && (self.offset.is_some() || scan.mode == Mode::Bulk);
@@ -221,6 +256,13 @@ impl Table {
     ) -> Result<Polled, Failure> {
         let Progress { columns, scan, cursor: sent, .. } =
             self.progress.as_mut().expect("the poll has set it");
+        if self.snapshots.begin_requested() {
+            *sent = Cursor::default();
+        }
+        if let Some(event) = self.snapshots.take_announcement() {
+            send(batches, Batch::Event(event)).await?;
+        }
+
         let mode = scan.mode;
         let mut cursor = *sent;
         connection.set_mapping(scan.mapping()).await?;
@@ -231,10 +273,7 @@ impl Table {
             // A column may have whole seconds. Rows can then get the current second until it is over.
             end = clock::earliest(connection, address, scan, settled).await?.div_euclid(SECOND) * SECOND;
         }
-        let least_shown = match (cursor.time, scan.axis()) {
-            (Some(time), Axis::HiddenUtc) => Some(clock::earliest_on_server(connection, time).await?),
-            _ => None,
-        };
+        let least_shown = clock::least_shown(connection, scan, cursor).await?;
 
         // A statement that waits for a migration would read its rows with the former columns. The lock follows the
         // clock, because the transaction's snapshot must have all rows before `end`.
@@ -246,48 +285,60 @@ impl Table {
         }
 
         let most = usize::try_from(settings.number(&keys::BATCH)).unwrap_or(1);
-        let mut rows = connection.stream(scan.statement(cursor, least_shown, end));
+        let ordered = (scan.statement(cursor, least_shown, end), true);
+        let remainder = self.snapshots.is_running().then(|| scan.remainder(end)).flatten();
+        let statements = [Some(ordered), remainder.map(|statement| (statement, false))];
         let (mut batch, mut bytes) = (Vec::new(), 0);
-
-        let began = Instant::now();
-        let mut next = rows.next().await?;
-        let patience = STALL_MIN.max(began.elapsed() * 10);
 
         // A new statement would continue exactly after the last batch.
         let mut is_resumable = true;
-        while let Some(row) = next {
-            next = rows.next().await?;
-            let following = next.as_ref().map(|row| scan.cursor(row)).transpose()?;
-            let reached = reached(mode, scan.cursor(&row)?, following, scan.may_be_limited());
-            cursor = reached.unwrap_or(cursor);
-            let (value, headers, size) = scan.record(&row, &self.remarks)?;
-            let record = Record { topic: self.topic.clone(), value, headers, ..Record::default() };
-            let time = scan.shown_time(&row)?;
-            let offset = reached.map(|cursor| scan.offset(Cursor { time, ..cursor }));
-            batch.push(SourceRecord { record, partition: self.partition.clone(), offset });
-            bytes += size + size_of::<SourceRecord>() + scan.columns.len() * size_of::<Value>();
+        for (statement, is_ordered) in statements.into_iter().flatten() {
+            let mut rows = connection.stream(statement);
+            let began = Instant::now();
+            let mut next = rows.next().await?;
+            let patience = STALL_MIN.max(began.elapsed() * 10);
 
-            let most_bytes = BATCH_BYTES.min(self.memory.guaranteed() / BATCHES_IN_MEMORY);
-            if next.is_some() && (batch.len() >= most || bytes >= most_bytes) {
-                if timeout(patience, batches.reserve()).await.is_err() {
-                    if is_resumable {
-                        return Ok(Polled::Stalled);
+            while let Some(row) = next {
+                next = rows.next().await?;
+                let reached = if is_ordered {
+                    let following = next.as_ref().map(|row| scan.cursor(row)).transpose()?;
+                    reached(mode, scan.cursor(&row)?, following, scan.may_be_limited())
+                } else {
+                    None
+                };
+                cursor = reached.unwrap_or(cursor);
+                let (value, headers, size) = scan.record(&row, &self.remarks)?;
+                let record = Record { topic: self.topic.clone(), value, headers, ..Record::default() };
+                let time = scan.shown_time(&row)?;
+                let offset =
+                    reached.map(|cursor| self.snapshots.mark(scan.offset(Cursor { time, ..cursor })));
+                batch.push(SourceRecord { record, partition: self.partition.clone(), offset });
+                bytes += size + size_of::<SourceRecord>() + scan.columns.len() * size_of::<Value>();
+
+                let most_bytes = BATCH_BYTES.min(self.memory.guaranteed() / BATCHES_IN_MEMORY);
+                if next.is_some() && (batch.len() >= most || bytes >= most_bytes) {
+                    if timeout(patience, batches.reserve()).await.is_err() {
+                        if is_resumable {
+                            return Ok(Polled::Stalled);
+                        }
+                        wait_within_statement(batches, &self.input, &self.remarks).await;
                     }
-                    wait_within_statement(batches, &self.input, &self.remarks).await;
-                }
 
-                send(batches, std::mem::take(&mut batch)).await?;
-                *sent = cursor;
-                is_resumable = reached.is_some();
-                bytes = 0;
+                    send(batches, Batch::Records(std::mem::take(&mut batch))).await?;
+                    *sent = cursor;
+                    is_resumable = reached.is_some();
+                    bytes = 0;
+                }
             }
         }
-        drop(rows);
         connection.commit().await?;
 
         *sent = cursor;
         if !batch.is_empty() {
-            send(batches, batch).await?;
+            send(batches, Batch::Records(batch)).await?;
+        }
+        if let Some(event) = self.snapshots.end() {
+            send(batches, Batch::Event(event)).await?;
         }
         self.unread.check(settings, address, connection, scan, cursor).await?;
         Ok(Polled::Complete)
@@ -315,7 +366,7 @@ fn reached(mode: Mode, row: Cursor, following: Option<Cursor>, may_be_limited: b
     Some(if mode == Mode::Timestamp && ends_its_time { Cursor { id: None, ..row } } else { row })
 }
 
-async fn send(batches: &Batches, batch: Vec<SourceRecord>) -> Result<(), Failure> {
+async fn send(batches: &Batches, batch: Batch) -> Result<(), Failure> {
     batches.send(Ok(batch)).await.map_err(|_| Failure::other("the task has stopped"))
 }
 

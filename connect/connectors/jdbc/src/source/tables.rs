@@ -2,8 +2,9 @@
 
 use super::keys;
 use crate::database::{Address, Column, Connection, Database, Dialect, Failure, TableName};
-use klamm_connect_api::Position;
+use klamm_connect_api::{Deletes, Position, SourceTable};
 use klamm_connect_core::{Key, Problem, Properties, Settings, pattern::Patterns};
+use twox_hash::XxHash3_64;
 
 /// The setting in which a task gets its tables, as JSON.
 const ASSIGNED: &str = "klamm.tables";
@@ -23,6 +24,30 @@ impl Input {
         let pairs: Vec<(String, String)> = serde_json::from_str(json)
             .map_err(|error| format!("{ASSIGNED} is not a list of tables: {error}"))?;
         Ok(pairs.into_iter().map(|(schema, name)| Self::Table(TableName { schema, name })).collect())
+    }
+
+    /// As `klamm connect resync` takes it.
+    pub fn name(&self) -> String {
+        if let Self::Table(table) = self { table.to_string() } else { "query".to_owned() }
+    }
+
+    /// Tells this connector's records of the table from all others in their topic.
+    pub fn writer(&self, connector: &str) -> String {
+        let names = format!("{connector}\0{}", self.name());
+        format!("{:012x}", XxHash3_64::oneshot(names.as_bytes()) >> 16)
+    }
+
+    pub fn describe(&self, settings: &Settings, connector: &str) -> SourceTable {
+        let filters = [keys::QUERY, keys::SUFFIX, keys::INITIAL, keys::AIVEN_INITIAL, keys::INITIAL_ID];
+        let filter = filters.iter().find(|key| !settings.text(key).is_empty());
+
+        SourceTable {
+            name: self.name(),
+            topic: self.topic(settings),
+            writer: Some(self.writer(connector)),
+            obstacle: filter.map(|key| format!("{} can leave out rows", key.name)),
+            deletes: Deletes::Unseen,
+        }
     }
 
     pub fn topic(&self, settings: &Settings) -> String {

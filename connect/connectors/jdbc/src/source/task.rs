@@ -5,20 +5,31 @@
 
 use super::{
     keys,
-    table::{Batches, OPEN_STATEMENT, Polled, Table},
+    table::{Batch, Batches, OPEN_STATEMENT, Polled, Table},
     tables::{Input, invisible},
 };
 use crate::database::{Cause, Database};
-use klamm_connect_api::{Context, Error, Result, SourceRecord, SourceTask, async_trait, panics};
+use klamm_connect_api::{
+    Context, Error, Result, SnapshotEvent, SourceRecord, SourceTask, async_trait, panics,
+};
 use klamm_connect_core::Settings;
-use std::{sync::Arc, time::Duration};
-use tokio::{sync::mpsc, task::JoinHandle, time::Instant};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use tokio::{
+    sync::{mpsc, watch},
+    task::JoinHandle,
+    time::Instant,
+};
 
 const FIRST_PAUSE: Duration = Duration::from_millis(250);
 const PATIENCE: Duration = Duration::from_secs(30);
 
+/// The id of the latest snapshot that the worker has asked for, by table.
+type Requests = BTreeMap<String, String>;
+
 pub struct Task {
-    batches: mpsc::Receiver<Result<Vec<SourceRecord>>>,
+    batches: mpsc::Receiver<Result<Batch>>,
+    requests: watch::Sender<Requests>,
+    events: Vec<SnapshotEvent>,
     reader: JoinHandle<()>,
     /// It lasts until the reader reports a success.
     error: Option<Error>,
@@ -35,10 +46,26 @@ impl SourceTask for Task {
                 self.heard_at = Instant::now();
                 batch.unwrap_or_else(|| Err(Error::Fatal("the reader of the tables has ended".to_owned())))
             }
-            Err(_) => self.error.clone().map_or(Ok(Vec::new()), Err),
+            Err(_) => self.error.clone().map_or(Ok(Batch::Records(Vec::new())), Err),
         };
         self.error = batch.as_ref().err().cloned();
-        batch
+
+        match batch? {
+            Batch::Records(records) => Ok(records),
+            Batch::Event(event) => {
+                self.events.push(event);
+                Ok(Vec::new())
+            }
+        }
+    }
+
+    fn resync(&mut self, table: &str, id: &str) {
+        self.requests
+            .send_if_modified(|all| all.insert(table.to_owned(), id.to_owned()).as_deref() != Some(id));
+    }
+
+    fn take_snapshot_events(&mut self) -> Vec<SnapshotEvent> {
+        std::mem::take(&mut self.events)
     }
 
     fn obstacle(&self) -> Option<String> {
@@ -68,7 +95,8 @@ pub async fn start(
         tables.push(Table::open(settings, &database.address, input, context, memory.clone()).await?);
     }
     let (sender, batches) = mpsc::channel(1);
-    let reading = read(settings.clone(), database, tables, sender.clone());
+    let (requests, requested) = watch::channel(Requests::new());
+    let reading = read(settings.clone(), database, tables, sender.clone(), requested);
     let reader = tokio::spawn(async move {
         if let Err(panicked) = panics::catch(reading).await {
             let _ = sender.send(Err(panicked.into())).await; // fails only if the task has ended
@@ -77,6 +105,8 @@ pub async fn start(
 
     Ok(Task {
         batches,
+        requests,
+        events: Vec::new(),
         reader,
         error: None,
         heard_at: Instant::now(),
@@ -84,11 +114,28 @@ pub async fn start(
     })
 }
 
-async fn read(settings: Settings, mut database: Database, mut tables: Vec<Table>, batches: Batches) {
+async fn read(
+    settings: Settings,
+    mut database: Database,
+    mut tables: Vec<Table>,
+    batches: Batches,
+    mut requests: watch::Receiver<Requests>,
+) {
     let address = database.address.clone();
+    let mut next_round = Instant::now();
     loop {
-        let began = Instant::now();
+        // Between two rounds, a request must not make `bulk` repeat the other tables.
+        let is_due = next_round <= Instant::now();
+        if is_due {
+            next_round = Instant::now() + settings.millis(&keys::POLL);
+        }
+
         for table in &mut tables {
+            table.snapshots.request(requests.borrow().get(&table.input.name()));
+            if !is_due && !table.snapshots.is_requested() {
+                continue;
+            }
+
             let mut pause = FIRST_PAUSE;
             let mut changes = 0;
             loop {
@@ -126,9 +173,9 @@ async fn read(settings: Settings, mut database: Database, mut tables: Vec<Table>
         // A missing table must not stop the others, so the status has it between the rounds.
         let missing = tables.iter().find(|table| table.is_missing);
         let outcome = missing.map_or(Ok(Vec::new()), |table| Err(Error::Retriable(invisible(&table.input))));
-        if batches.send(outcome).await.is_err() {
+        if batches.send(outcome.map(Batch::Records)).await.is_err() {
             return;
         }
-        tokio::time::sleep_until(began + settings.millis(&keys::POLL)).await;
+        let _ = tokio::time::timeout_at(next_round, requests.changed()).await;
     }
 }

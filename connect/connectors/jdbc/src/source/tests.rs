@@ -1,11 +1,9 @@
 //! The source on recorded catalogs and rows.
 
-use super::{
-    Cursor, Input, Scan,
-    alterations::{Alteration, KnownColumns},
-};
-use crate::database::{Dialect, recorded};
+use super::{Cursor, Input, Scan, columns::KnownColumns};
+use crate::database::{Column, Dialect, recorded};
 use klamm_connect_api::{Position, Remarks};
+use klamm_connect_core::evolution::ColumnChange::{self, Converted, Renamed, Replaced};
 use serde_json::Value as Json;
 
 fn polls() -> Vec<(Scan, Json)> {
@@ -47,29 +45,63 @@ fn each_mode_continues_behind_the_offset_of_its_last_row() {
     }
 }
 
+/// `before` is in PostgreSQL's table 1, if `after` has an id.
+fn changes(before: &[Column], after: &[Column], oid: Option<&str>, is_wary: bool) -> Vec<ColumnChange> {
+    let mut note = Position::new();
+    KnownColumns::first("t", before, 1)
+        .next(before, oid.map(|_| "1".to_owned()), is_wary, 1)
+        .write(&mut note);
+
+    let old = KnownColumns::read("t", &note, 2).unwrap();
+    let new = old.next(after, oid.map(str::to_owned), is_wary, 2);
+    old.description.compare(&new.description).into_iter().map(|(_, change)| change).collect()
+}
+
 /// The table began as `(c decimal(9, 2) default 1, d int)`.
 #[test]
 fn the_catalog_shows_what_an_alteration_has_done_to_a_column() {
     for (dialect, server) in recorded::servers() {
         let catalog = |name: &str| recorded::columns(dialect, &server["alterations"][name]);
-        let mut note = Position::new();
-        KnownColumns::default().with(&catalog("before")).write(&mut note);
+        let oid = (dialect == Dialect::Postgres).then_some("1");
 
-        for (name, in_postgres, in_mysql) in [
-            ("drop another", Alteration::None, Alteration::None),
-            ("widen", Alteration::None, Alteration::Unclear),
-            ("new default", Alteration::None, Alteration::Unclear),
-            ("round", Alteration::Converted, Alteration::Converted),
-            ("drop and add", Alteration::Replaced, Alteration::Suspect),
+        for (name, is_wary, in_postgres, in_mysql) in [
+            ("drop another", true, None, None),
+            ("widen", false, None, None),
+            ("widen", true, Some(Converted), Some(Converted)),
+            ("new default", false, None, None),
+            ("new default", true, None, Some(Converted)),
+            ("round", false, Some(Converted), Some(Converted)),
+            ("drop and add", false, Some(Replaced), Some(Converted)),
         ] {
-            let columns = catalog(name);
-            let index = columns.iter().position(|column| column.name == "c").unwrap();
-            let expected = if dialect == Dialect::MySql { in_mysql } else { in_postgres };
+            let expected = Vec::from_iter(if dialect == Dialect::MySql { in_mysql } else { in_postgres });
             assert_eq!(
-                KnownColumns::read(&note).judge(&columns, index, false),
+                changes(&catalog("before"), &catalog(name), oid, is_wary),
                 expected,
                 "{dialect:?}: {name}"
             );
         }
+    }
+}
+
+#[test]
+fn a_number_identifies_a_column_only_in_the_same_table() {
+    let [(dialect, server), _] = recorded::servers();
+    let sample = recorded::columns(dialect, &server["alterations"]["before"]).remove(1);
+    // A space is a dropped column.
+    let table = |names: &str| {
+        let present = names.chars().zip(1..).filter(|(name, _)| *name != ' ');
+        Vec::from_iter(present.map(|(name, number)| Column {
+            name: name.into(),
+            number: Some(number),
+            ..sample.clone()
+        }))
+    };
+
+    for (before, after, oid, expected) in [
+        ("ab", "ac", "1", vec![Renamed { from: "b".to_owned() }]),
+        ("ab", "ac", "2", vec![]),
+        ("a bc", "abc", "1", vec![]),
+    ] {
+        assert_eq!(changes(&table(before), &table(after), Some(oid), false), expected, "{before} to {after}");
     }
 }

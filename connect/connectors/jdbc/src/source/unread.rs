@@ -11,7 +11,7 @@ use crate::{
     database::{Address, Cause, Connection, Dialect, Failure, Statement},
     time::HOUR,
 };
-use klamm_connect_api::Remarks;
+use klamm_connect_api::{Context, Remarks, SourceTable};
 use klamm_connect_core::Settings;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -29,14 +29,20 @@ const POSTGRES_NEXT_ID: &str = "SELECT (pg_sequence_last_value(id)::numeric + 1)
 
 pub struct UnreadRows {
     remarks: Remarks,
+    /// How a user has all rows published again.
+    remedy: String,
     next_check: Instant,
     /// The cursor of the last check, and the greatest id that it found behind that.
     behind: Option<(i128, Option<i128>)>,
 }
 
 impl UnreadRows {
-    pub fn new(remarks: Remarks) -> Self {
-        Self { remarks, next_check: Instant::now(), behind: None }
+    pub fn new(context: &Context, table: &SourceTable) -> Self {
+        let remedy = match table.obstacle {
+            None => format!("Run `klamm connect resync {} {} --execute`.", context.connector, table.name),
+            Some(_) => "Stop the connector, reset its offset, and resume it.".to_owned(),
+        };
+        Self { remarks: context.remarks.clone(), remedy, next_check: Instant::now(), behind: None }
     }
 
     /// Follows a poll that has ended at `cursor`.
@@ -84,13 +90,14 @@ impl UnreadRows {
         let has_risen = matches!(scan.input, Input::Table(_))
             && before.is_some_and(|(cursor, earlier)| cursor == last && earlier < greatest);
         if has_risen || next_id(connection, scan).await?.is_some_and(|next| next <= last) {
-            self.remarks.record_incident(
+            self.remarks.record_drift(
+                &scan.input.name(),
                 &format!("ids of {}", scan.input),
                 format!(
                     "the ids of {} have restarted, and new rows up to the id {last} are not read",
                     scan.input
                 ),
-                "Stop the connector, reset its offset, and resume it.",
+                &self.remedy,
             );
         }
         Ok(())
@@ -127,11 +134,14 @@ impl UnreadRows {
 
     pub fn report_altered(&self, scan: &Scan, column: &str) {
         let subject = format!("the column {column} of {}", scan.input);
-        self.remarks.record_incident(
+        self.remarks.record_drift(
+            &scan.input.name(),
             &subject,
             format!("a schema change may have set {subject} in rows that were already read"),
-            "To publish these values, stop the connector, reset its offset, and resume it. With \
-             klamm.reread.on.alter=true it does so by itself the next time.",
+            format!(
+                "{} With klamm.reread.on.alter=true, the source publishes such rows by itself.",
+                self.remedy
+            ),
         );
     }
 }
