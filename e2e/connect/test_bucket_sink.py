@@ -8,6 +8,7 @@ import itertools
 import json
 import signal
 import threading
+from types import SimpleNamespace
 
 import duckdb
 import fastavro
@@ -271,6 +272,47 @@ def test_an_outage_is_shown_and_loses_nothing(tmp_path, cluster, seaweed):
         is_up.set()
         eventually("all is committed", lambda: committed(cluster, "outage") == 18)
     assert numbers(seaweed, "outage") == list(range(18))
+
+
+def test_a_role_outlasts_errors_of_sts_and_writes_with_encryption(tmp_path, cluster):
+    refusals = [(400, "Throttling", "Rate exceeded"), (403, "AccessDenied", "Not authorized")]
+    refusal = []
+    puts = []
+
+    def answer(request, _):
+        if request.command == "PUT":
+            puts.append(request.headers)
+            return 200, b"", {"ETag": "1"}
+        if not request.path.startswith("/sts"):
+            return (200, b"<ListBucketResult/>") if "list-type" in request.path else (404, b"")
+        for status, code, message in refusal:
+            return status, f"<Error><Code>{code}</Code><Message>{message}</Message></Error>".encode()
+
+        # The credentials have expired, so each request needs new ones.
+        body = "<AccessKeyId>ROLE</AccessKeyId><SecretAccessKey>s</SecretAccessKey><SessionToken>t</SessionToken>"
+        body = f"<Credentials>{body}<Expiration>2020-01-01T00:00:00Z</Expiration></Credentials>"
+        return 200, f"<R><AssumeRoleWithWebIdentityResult>{body}</AssumeRoleWithWebIdentityResult></R>".encode()
+
+    cluster.create_topic("events")
+    (tmp_path / "token").write_text("token")
+    with Proxy("", answer) as mock:
+        env = {"AWS_ROLE_ARN": "role", "AWS_WEB_IDENTITY_TOKEN_FILE": str(tmp_path / "token")}
+        env |= {"AWS_ENDPOINT_URL_STS": f"{mock.url}/sts", "AWS_METADATA_ENDPOINT": mock.url}
+        own = {"aws.access.key.id": "", "aws.secret.access.key": "", "s3.ssea.name": "aws:kms"}
+        own["s3.sse.kms.key.id"] = "alias/lake"
+        own["s3.credentials.provider.class"] = "com.amazonaws.auth.WebIdentityTokenCredentialsProvider"
+        connector = s3(SimpleNamespace(endpoint=mock.url), "role", PLAIN_JSON | own)
+        worker = Worker(tmp_path, cluster, [connector], env=env).start()
+
+        for one in refusals:
+            refusal.append(one)
+            cluster.produce("events", ["{}"] * 3)
+            eventually("STS is named", lambda: "STS" in (text := trace(worker, "role")) and refusal[0][2] in text)
+            refusal.clear()
+            eventually("the sink goes on", lambda: committed(cluster, "role") == cluster.count("events"))
+
+    assert {put["x-amz-server-side-encryption-aws-kms-key-id"] for put in puts} == {"alias/lake"}
+    assert all("Credential=ROLE/" in put["Authorization"] for put in puts)
 
 
 def test_the_check_explains_keys_and_buckets(tmp_path, cluster, seaweed):

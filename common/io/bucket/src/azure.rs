@@ -1,4 +1,4 @@
-//! Hadoop's URLs of Azure, and deletion with a shared access signature.
+//! Hadoop's URLs of Azure, the variables of Azure's command line, and deletion with a shared access signature.
 
 use crate::Options;
 use klamm_http::{
@@ -8,11 +8,56 @@ use klamm_http::{
 use klamm_world::ObjectError;
 
 const ACCOUNT: &str = "AZURE_STORAGE_ACCOUNT_NAME";
+const KEY: &str = "AZURE_STORAGE_ACCOUNT_KEY";
+const SIGNATURE: &str = "AZURE_STORAGE_SAS_TOKEN";
 const ENDPOINTS: [&str; 2] = ["AZURE_STORAGE_ENDPOINT", "AZURE_ENDPOINT"];
 
 /// A URL may come from a table's metadata, so it cannot send the keys to any other domain.
 const DOMAINS: [&str; 4] =
     ["core.windows.net", "core.chinacloudapi.cn", "core.usgovcloudapi.net", "fabric.microsoft.com"];
+
+/// With one of these, the user has chosen an identity.
+const CREDENTIALS: [&str; 9] = [
+    KEY,
+    SIGNATURE,
+    "AZURE_STORAGE_ACCESS_KEY",
+    "AZURE_STORAGE_MASTER_KEY",
+    "AZURE_STORAGE_SAS_KEY",
+    "AZURE_STORAGE_TOKEN",
+    "AZURE_STORAGE_CLIENT_ID",
+    "AZURE_CLIENT_ID",
+    "AZURE_CREDENTIAL_TYPE",
+];
+
+/// Adds what the variables of Azure's command line say and the others lack, unless they are for another account.
+pub fn complete(mut options: Options) -> Options {
+    let given = options.clone();
+    let part = |name: &str| {
+        let parts = given.get("AZURE_STORAGE_CONNECTION_STRING")?.split(';');
+        let mut pairs = parts.filter_map(|part| part.trim().split_once('='));
+        pairs.find(|(key, _)| key.eq_ignore_ascii_case(name)).map(|(_, value)| value)
+    };
+
+    let named = part("AccountName")
+        .or_else(|| part("BlobEndpoint")?.strip_prefix("https://")?.split('.').next())
+        .or(given.get("AZURE_STORAGE_ACCOUNT"));
+    let account = given.get(ACCOUNT).or(named).unwrap_or_default();
+    if named.is_some_and(|named| named != account) {
+        return options;
+    }
+
+    if !given.has_any(&ENDPOINTS) {
+        let in_domain = part("EndpointSuffix").map(|domain| format!("https://{account}.blob.{domain}"));
+        options =
+            options.with(ENDPOINTS[0], part("BlobEndpoint").or(in_domain.as_deref()).unwrap_or_default());
+    }
+    if !given.has_any(&CREDENTIALS) {
+        options = options
+            .with(KEY, part("AccountKey").or(given.get("AZURE_STORAGE_KEY")).unwrap_or_default())
+            .with(SIGNATURE, part("SharedAccessSignature").unwrap_or_default());
+    }
+    options.with(ACCOUNT, account)
+}
 
 /// Turns `CONTAINER@ACCOUNT.dfs.core.windows.net/PREFIX` into `CONTAINER/PREFIX` and the options for that account.
 pub fn split_account(place: &str, options: &Options) -> Option<(String, Options)> {
@@ -46,7 +91,7 @@ impl SignedDeleter {
         options.get("AZURE_CREDENTIAL_TYPE").filter(|kind| *kind == "sas_token")?;
         let usual = format!("https://{}.blob.core.windows.net", options.get(ACCOUNT)?);
         let endpoint = ENDPOINTS.iter().find_map(|name| options.get(name)).unwrap_or(&usual);
-        let signature = object_store::azure::split_sas(options.get("AZURE_STORAGE_SAS_TOKEN")?).ok()?;
+        let signature = object_store::azure::split_sas(options.get(SIGNATURE)?).ok()?;
 
         let mut url = Url::parse_with_params(endpoint, signature).ok()?;
         url.path_segments_mut().ok()?.pop_if_empty().push(container);
@@ -89,6 +134,25 @@ mod tests {
             let found = split_account(&format!("lake@{host}/a/b"), &own);
             assert_eq!(found.as_ref().and_then(|(_, options)| options.get(ENDPOINTS[0])), endpoint);
             assert!(found.is_none_or(|(place, _)| place == "lake/a/b"));
+        }
+    }
+
+    #[test]
+    fn the_variables_of_the_command_line_replace_no_other() {
+        let text =
+            ("AZURE_STORAGE_CONNECTION_STRING", "AccountName=own;AccountKey=a==;BlobEndpoint=http://e");
+        for (pairs, expected) in [
+            (vec![text], ["own", "a==", "http://e"]),
+            (vec![text, (ACCOUNT, "other")], ["other", "", ""]),
+            (vec![text, ("AZURE_CLIENT_ID", "pod")], ["own", "", "http://e"]),
+            (vec![("AZURE_STORAGE_ACCOUNT", "own"), ("AZURE_STORAGE_KEY", "b")], ["own", "b", ""]),
+        ] {
+            let options =
+                complete(pairs.iter().fold(Options::default(), |all, (name, value)| all.with(name, value)));
+            assert_eq!(
+                [ACCOUNT, KEY, ENDPOINTS[0]].map(|name| options.get(name).unwrap_or_default()),
+                expected
+            );
         }
     }
 }

@@ -1,6 +1,11 @@
 //! S3, Google Cloud Storage and Azure Blob Storage.
 
-use crate::{Options, azure::SignedDeleter, check_folder, check_key, errors, profile, spacing::Spacing};
+use crate::{
+    Options,
+    azure::{self, SignedDeleter},
+    check_folder, check_key, errors, profile,
+    spacing::Spacing,
+};
 use bytes::Bytes;
 use klamm_http::{
     authorities,
@@ -86,7 +91,8 @@ impl Cloud {
         check_folder(prefix).map_err(|error| error.to_string())?;
         let options = match service {
             Service::S3 => profile::complete(options.clone()).map_err(|error| error.to_string())?,
-            Service::Google | Service::Azure => options.clone(),
+            Service::Google => options.clone(),
+            Service::Azure => azure::complete(options.clone()),
         };
         let client = client(service, &options)?;
         let deleter =
@@ -140,6 +146,7 @@ impl Cloud {
     fn failed(&self, error: &object_store::Error) -> ObjectError {
         match errors::classify(&self.url, error) {
             ObjectError::Unavailable(cause) => ObjectError::Unavailable(self.options.hide_in(cause)),
+            ObjectError::Refused(cause) => ObjectError::Refused(self.options.hide_in(cause)),
             other => other,
         }
     }

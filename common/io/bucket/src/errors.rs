@@ -3,15 +3,53 @@
 use klamm_world::ObjectError;
 use object_store::Error;
 
-/// The body of an answer can repeat the signed request with its token, so only its status and its code are shown.
+const MESSAGE_BYTES_MAX: usize = 500;
+/// Keys, tokens and signatures have at least this length.
+const SECRET_BYTES_MIN: usize = 40;
+
+const METADATA: &str = "the cloud's metadata service";
+
+/// A part of the description of a request, and the service that gets it. Of Amazon's, only STS has a hidden URL.
+const IDENTITY_SERVICES: [(&str, &str); 6] = [
+    ("S3 error: Error performing POST REDACTED", "AWS STS"),
+    ("//169.254.169.254/", METADATA),
+    ("/latest/api/token ", METADATA),
+    ("/latest/meta-data/iam/", METADATA),
+    ("//169.254.170.", "the credentials agent of ECS or EKS"),
+    ("Error performing token request", "the cloud's token service"),
+];
+
+/// STS sends these with the status 400, although a later attempt can succeed.
+const TRANSIENT_AT_STS: [&str; 5] = [
+    "Throttling",
+    "ThrottlingException",
+    "RequestLimitExceeded",
+    "IDPCommunicationError",
+    "InvalidIdentityToken",
+];
+
+/// The body of an answer can repeat the signed request with its token, so only its status, code and message are shown.
 pub fn classify(url: &str, error: &Error) -> ObjectError {
     let text = error.to_string();
     let code = between(&text, "<Code>", "</Code>").filter(|code| code.chars().all(char::is_alphanumeric));
     let status = between(&text, "status code: ", ":");
-    let answer = [status, code].into_iter().flatten().collect::<Vec<_>>().join(", ");
+    let message = message(&text).filter(|_| code != Some("SignatureDoesNotMatch"));
+    let answer = [status, code, message.as_deref()].into_iter().flatten().collect::<Vec<_>>().join(", ");
     let refused = |cause: &str| ObjectError::Refused(format!("{url}: {cause} ({answer})"));
     let number = status.and_then(|status| status.get(..3)?.parse::<u16>().ok());
     let hint = if url.starts_with("s3:") { "; AWS_PROFILE=default takes those in ~/.aws" } else { "" };
+
+    if let Some(service) = identity_service(&text) {
+        let is_transient = code.is_some_and(|code| TRANSIENT_AT_STS.contains(&code))
+            || matches!(number, None | Some(408 | 429 | 500..));
+        let answer = if number.is_some() { answer.clone() } else { root_cause(error) };
+        let cause = match service {
+            METADATA => format!("{url}: no keys are set, and {service} gives none ({answer}){hint}"),
+            _ => format!("{url}: {service} gives no credentials ({answer})"),
+        };
+        return if is_transient { ObjectError::Unavailable(cause) } else { ObjectError::Refused(cause) };
+    }
+
     match (code, number, error) {
         (Some("NoSuchBucket" | "ContainerNotFound"), ..) => refused("the bucket does not exist"),
         // Azure sends its codes with 409, which would otherwise count as a false condition.
@@ -41,12 +79,35 @@ pub fn classify(url: &str, error: &Error) -> ObjectError {
         (_, None, _) if text.contains("redirect without LOCATION") => {
             ObjectError::Refused(format!("{url}: AWS_REGION is not the region of the bucket"))
         }
-        (_, None, _) if text.contains("169.254.169.254") => ObjectError::Unavailable(format!(
-            "{url}: no keys are set, and the cloud's metadata service gives none ({}){hint}",
-            root_cause(error)
-        )),
         (_, None, _) => ObjectError::Unavailable(format!("{url}: {}", root_cause(error))),
     }
+}
+
+/// Names the service if the failed request was one for credentials. object_store tells that only in its text.
+fn identity_service(text: &str) -> Option<&'static str> {
+    let request = text.split(" - ").next()?;
+    IDENTITY_SERVICES.iter().find(|(sign, _)| request.contains(sign)).map(|(_, service)| *service)
+}
+
+/// Returns the first line of the service's message, without the words that could be secrets.
+fn message(text: &str) -> Option<String> {
+    let in_json = |name: &str| between(text.split_once(name)?.1, "\"", "\"")?.split('\\').next();
+    let whole = between(text, "<Message>", "</Message>")
+        .or_else(|| in_json("\"error_description\""))
+        .or_else(|| in_json("\"message\""))?;
+
+    let line = whole.split(char::is_control).next()?.replace("&quot;", "");
+    let is_harmless = |word: &str| {
+        word.len() < SECRET_BYTES_MIN
+            || word.trim_start_matches('"').starts_with("arn:")
+            || word.contains('@')
+    };
+    let words: Vec<_> =
+        line.split(' ').map(|word| if is_harmless(word) { word } else { "[hidden]" }).collect();
+
+    let mut shown = words.join(" ");
+    shown.truncate(shown.floor_char_boundary(MESSAGE_BYTES_MAX));
+    (!shown.is_empty()).then_some(shown)
 }
 
 /// A range that begins at or after the end of the object.
@@ -73,4 +134,43 @@ fn between<'a>(text: &'a str, from: &str, to: &str) -> Option<&'a str> {
 /// The errors above it have the URL of the request, which can be signed.
 fn root_cause(error: &dyn std::error::Error) -> String {
     error.source().map_or_else(|| error.to_string(), root_cause)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_error_names_the_service_and_its_message() {
+        let xml = |code: &str, message: &str| format!("<Code>{code}</Code><Message>{message}</Message>");
+        let bucket = "PUT http://127.0.0.1/acme/a";
+        let token = "hunter2".repeat(9);
+
+        for (request, status, body, kind, expected) in [
+            ("POST REDACTED", 400, xml("Throttling", "Rate exceeded"), "Unavailable", "AWS STS gives no"),
+            ("POST REDACTED", 403, xml("AccessDenied", "Not authorized"), "Refused", "Not authorized"),
+            (
+                "GET http://127.0.0.1/latest/meta-data/iam/x",
+                404,
+                String::new(),
+                "Refused",
+                "metadata service",
+            ),
+            (
+                "token request",
+                401,
+                r#"{"error_description": "No match\r\nId"}"#.into(),
+                "Refused",
+                "No match)",
+            ),
+            (bucket, 403, xml("AccessDenied", "no kms:GenerateDataKey"), "Refused", "kms:GenerateDataKey"),
+            (bucket, 400, xml("InvalidToken", &format!("bad {token}")), "Refused", "bad [hidden]"),
+        ] {
+            let text = format!("Error performing {request} in 1ms - status code: {status} X: {body}");
+            let error = classify("s3://acme", &Error::Generic { store: "S3", source: text.into() });
+
+            let shown = format!("{error:?}");
+            assert!(shown.starts_with(kind) && shown.contains(expected), "{shown}");
+        }
+    }
 }

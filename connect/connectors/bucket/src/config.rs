@@ -70,7 +70,7 @@ impl Config {
             TimeZone::UTC
         });
         let partitioner = Partitioner::new(settings).map_err(|more| problems.extend(more));
-        check_rest(settings, &mut problems);
+        check_rest(service, settings, &mut problems);
         let (Ok(partitioner), true) = (partitioner, problems.is_empty()) else { return Err(problems) };
         let positive = |key| Some(settings.number(key)).filter(|&millis| millis > 0);
         Ok(Self {
@@ -150,7 +150,7 @@ pub fn warnings(settings: &Settings) -> Vec<Problem> {
     warnings
 }
 
-fn check_rest(settings: &Settings, problems: &mut Vec<Problem>) {
+fn check_rest(service: Service, settings: &Settings, problems: &mut Vec<Problem>) {
     if folders(settings).any(|folder| matches!(folder, "." | "..") || folder.contains(char::is_control)) {
         problems.push(Problem::error(
             keys::TOPICS_DIR.name,
@@ -166,9 +166,9 @@ fn check_rest(settings: &Settings, problems: &mut Vec<Problem>) {
     if settings.text(&keys::S3_KEY_ID).is_empty() != settings.text(&keys::S3_SECRET).is_empty() {
         problems.push(Problem::error(keys::S3_KEY_ID.name, "and aws.secret.access.key must be set together"));
     }
-    for name in
-        keys::REFUSED.iter().filter(|name| settings.0.get(**name).is_some_and(|v| !v.trim().is_empty()))
-    {
+    let of_s3 = [keys::S3_ENCRYPTION.name, keys::S3_KMS_KEY.name];
+    let refused = keys::REFUSED.iter().chain(of_s3.iter().filter(|_| !matches!(service, Service::S3)));
+    for name in refused.filter(|name| settings.0.get(**name).is_some_and(|v| !v.trim().is_empty())) {
         let message =
             "is not supported by the native worker. Use the defaults of the bucket, or the Java connector.";
         problems.push(Problem::error(*name, message));

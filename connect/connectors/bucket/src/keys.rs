@@ -197,8 +197,15 @@ pub const S3_SECRET: Key =
 pub const S3_PROVIDER: Key = Key::optional(
     "s3.credentials.provider.class",
     Type::Class,
-    "Providers other than the default one and that of the variables need Java.",
+    "The default provider, or that of variables, web identity or the instance profile. Others need Java.",
 );
+pub const S3_ENCRYPTION: Key = Key::optional(
+    "s3.ssea.name",
+    Type::String,
+    "The server-side encryption: `AES256`, `aws:kms` or `aws:kms:dsse`. The default is that of the bucket.",
+);
+pub const S3_KMS_KEY: Key =
+    Key::optional("s3.sse.kms.key.id", Type::String, "The KMS key, if `s3.ssea.name` selects KMS.");
 pub const S3_AFFIX: Key = Key::new(
     "s3.schema.partition.affix.type",
     Type::Choice(&["NONE"]),
@@ -274,6 +281,8 @@ pub const S3: &[Key] = with_common![
     no_effect("shutdown.timeout.ms"),
     S3_PROVIDER,
     S3_AFFIX,
+    S3_ENCRYPTION,
+    S3_KMS_KEY,
 ];
 pub const GCS: &[Key] =
     with_common![GCS_BUCKET, GCS_KEY_FILE, GCS_KEY, GCS_COMPRESSION, no_effect("gcs.part.size")];
@@ -288,13 +297,8 @@ pub const AZURE: &[Key] = with_common![
 pub const ANY: &[Key] = with_common![URL, CREDENTIALS, COMPRESSION];
 
 /// Settings of Java's connector that protect the objects. To ignore one would store them with less protection.
-pub const REFUSED: &[&str] = &[
-    "s3.ssea.name",
-    "s3.sse.kms.key.id",
-    "s3.sse.customer.key",
-    "s3.acl.canned",
-    "s3.credentials.provider.sts.role.arn",
-];
+pub const REFUSED: &[&str] =
+    &["s3.sse.customer.key", "s3.acl.canned", "s3.credentials.provider.sts.role.arn"];
 
 pub const JAVA_ONLY: &[&str] = &[
     "s3.object.tagging",

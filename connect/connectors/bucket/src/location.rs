@@ -16,6 +16,59 @@ const WITHOUT_CREDENTIALS: &[&str] = &[
     "AWS_CA_BUNDLE",
 ];
 
+const TOKEN_FILE: &str = "AWS_WEB_IDENTITY_TOKEN_FILE";
+const ROLE: &str = "AWS_ROLE_ARN";
+
+/// The identity that `s3.credentials.provider.class` selects.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Provider {
+    Default,
+    WebIdentity,
+    InstanceProfile,
+}
+
+impl Provider {
+    /// `None` for a class that needs Java.
+    pub fn of(settings: &Settings) -> Option<Self> {
+        let class = settings.text(&keys::S3_PROVIDER);
+        let packages = ["com.amazonaws.auth.", "software.amazon.awssdk.auth.credentials."];
+
+        match packages.iter().find_map(|package| class.strip_prefix(package)) {
+            Some("WebIdentityTokenCredentialsProvider" | "WebIdentityTokenFileCredentialsProvider") => {
+                Some(Self::WebIdentity)
+            }
+            Some("InstanceProfileCredentialsProvider") => Some(Self::InstanceProfile),
+            _ => (class.is_empty() || class.contains(".Default") || class.contains(".EnvironmentVariable"))
+                .then_some(Self::Default),
+        }
+    }
+
+    /// Removes the variables of the identities that the client would prefer.
+    fn select(self, options: Options) -> Result<Options, Problem> {
+        let keys = [
+            "AWS_ACCESS_KEY_ID",
+            "AWS_SECRET_ACCESS_KEY",
+            "AWS_PROFILE",
+            "AWS_CONFIG_FILE",
+            "AWS_SHARED_CREDENTIALS_FILE",
+        ];
+        let of_pod =
+            [TOKEN_FILE, "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI", "AWS_CONTAINER_CREDENTIALS_FULL_URI"];
+
+        match self {
+            Self::Default => Ok(options),
+            Self::InstanceProfile => Ok(options.without(&keys).without(&of_pod)),
+            Self::WebIdentity if options.get(TOKEN_FILE).and(options.get(ROLE)).is_some() => {
+                Ok(options.without(&keys))
+            }
+            Self::WebIdentity => Err(Problem::error(
+                keys::S3_PROVIDER.name,
+                format!("needs the variables {TOKEN_FILE} and {ROLE}"),
+            )),
+        }
+    }
+}
+
 #[derive(Clone, Copy)]
 pub enum Service {
     S3,
@@ -61,6 +114,8 @@ impl Service {
                 (keys::STORE_URL, "AWS_ENDPOINT_URL_S3"),
                 (keys::S3_KEY_ID, "AWS_ACCESS_KEY_ID"),
                 (keys::S3_SECRET, "AWS_SECRET_ACCESS_KEY"),
+                (keys::S3_ENCRYPTION, "AWS_SERVER_SIDE_ENCRYPTION"),
+                (keys::S3_KMS_KEY, "AWS_SSE_KMS_KEY_ID"),
             ],
             Self::Google => &[(keys::GCS_KEY, GOOGLE_KEY)],
             Self::Azure => &[
@@ -79,6 +134,8 @@ impl Service {
         if given(&keys::S3_KEY_ID).is_some() {
             let kept = |own: Options, name: &&str| own.with(name, options.get(name).unwrap_or_default());
             options = WITHOUT_CREDENTIALS.iter().fold(Options::default(), kept);
+        } else if let Some(provider) = Provider::of(settings) {
+            options = provider.select(options)?;
         }
         if let Some(folder) = given(&keys::CREDENTIALS) {
             options = options

@@ -3,7 +3,7 @@
 use crate::{
     config::{Config, folders, warnings},
     keys,
-    location::Service,
+    location::{Provider, Service},
     store::within,
     task::BucketTask,
 };
@@ -60,12 +60,13 @@ impl Plugin for BucketSink {
         if settings.given(&keys::EXTRACTOR).is_some_and(|class| class.starts_with("io.confluent.")) {
             problems.push(Problem::needs_java(keys::EXTRACTOR.name));
         }
-        let provider = settings.text(&keys::S3_PROVIDER);
-        if !provider.is_empty()
-            && !provider.contains(".Default")
-            && !provider.contains(".EnvironmentVariable")
-        {
+        if Provider::of(settings).is_none() {
             problems.push(Problem::needs_java(keys::S3_PROVIDER.name));
+        }
+        match (settings.text(&keys::S3_ENCRYPTION), settings.text(&keys::S3_KMS_KEY)) {
+            ("" | "AES256", "") | ("aws:kms" | "aws:kms:dsse", _) => {}
+            (_, "") => problems.push(Problem::needs_java(keys::S3_ENCRYPTION.name)),
+            _ => problems.push(Problem::needs_java(keys::S3_KMS_KEY.name)),
         }
         if settings.given(&keys::DIRECTORY_DELIMITER).is_some_and(|delimiter| delimiter != "/") {
             problems.push(Problem::needs_java(keys::DIRECTORY_DELIMITER.name));

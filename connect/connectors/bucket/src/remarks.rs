@@ -4,9 +4,11 @@ use crate::{
     batch::File,
     config::{Config, Part},
     content::Format,
+    store::{PATIENCE, within},
 };
-use klamm_connect_api::{Remarks, SplitTime};
+use klamm_connect_api::{Error, Remarks, Result, SplitTime, TopicPartition};
 use klamm_connect_core::Record;
+use klamm_world::{ObjectError, Objects};
 
 pub fn count_truncated_times(remarks: &Remarks, config: &Config, record: &Record) {
     for time in SplitTime::all(record) {
@@ -31,4 +33,37 @@ pub fn report_wide_decimals(remarks: &Remarks, files: &[File]) {
              set false to reject such records.",
         );
     }
+}
+
+/// Looks for plans of other connectors for the partitions that have none of this one. Such a plan is not taken over,
+/// because its connector may still run, or write another format.
+pub async fn report_other_exports(
+    remarks: &Remarks,
+    objects: &dyn Objects,
+    root: &str,
+    connector: &str,
+    new: Vec<&TopicPartition>,
+) -> Result<()> {
+    if new.is_empty() {
+        return Ok(());
+    }
+
+    let plans = match within(PATIENCE, objects.list(&format!("{root}_klamm"))).await {
+        Err(ObjectError::Unavailable(cause)) => return Err(Error::Retriable(cause)),
+        listed => listed.unwrap_or_default(), // the export needs no permission to list
+    };
+
+    for (topic, number) in new {
+        let name = format!("/{topic}+{number}.plan");
+        let mut owners = plans.iter().filter_map(|plan| plan.key.strip_suffix(&name)?.rsplit('/').next());
+        if let Some(other) = owners.find(|owner| *owner != connector) {
+            remarks.record_incident(
+                &format!("other export of {topic}"),
+                format!("the connector {other} has exported {topic} to this topics.dir, so records can be there twice"),
+                "Give each connector its own topics.dir. If this one replaces the other, delete the other's objects \
+                 with offsets that this one has exported again.",
+            );
+        }
+    }
+    Ok(())
 }

@@ -8,7 +8,7 @@ use klamm_world::{ObjectError, ObjectFuture, Objects, When};
 use std::{sync::Arc, time::Duration};
 
 const PARALLEL_OBJECTS: usize = 8;
-const PATIENCE: Duration = Duration::from_secs(120);
+pub const PATIENCE: Duration = Duration::from_secs(120);
 
 pub struct Store {
     objects: Arc<dyn Objects>,
@@ -137,7 +137,8 @@ impl Store {
         let url = self.objects.url();
         match error {
             ObjectError::Unavailable(cause) => Error::Retriable(format!("{url}: {cause}")),
-            ObjectError::Refused(cause) => Error::Fatal(format!("{url}: {cause}")),
+            // The next task reads the credentials again, which may have been rotated.
+            ObjectError::Refused(cause) => Error::Restart(format!("{url}: {cause}")),
             ObjectError::Archived => Error::Fatal(format!("{url}: {error}")),
             ObjectError::Conflict | ObjectError::NotFound => {
                 Error::Restart(format!("somebody else has changed {url}/{}", self.plan_key))

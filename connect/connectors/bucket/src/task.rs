@@ -156,6 +156,10 @@ impl SinkTask for BucketTask {
             self.writers.insert(partition.clone(), writer);
             self.dropped.remove(partition);
         }
+
+        let new = partitions.keys().filter(|partition| !ends.contains_key(*partition)).collect();
+        remarks::report_other_exports(&self.remarks, &*self.objects, &self.config.root, &self.connector, new)
+            .await?;
         Ok(ends)
     }
 

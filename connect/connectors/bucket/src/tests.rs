@@ -71,11 +71,13 @@ impl Objects for Memory {
     }
 
     fn list<'a>(&'a self, _: &'a str) -> ObjectFuture<'a, Vec<ListedObject>> {
-        panic!("a task lists nothing")
+        let listed = |key: &String| ListedObject { key: key.clone(), size: 0, modified_ms: 0 };
+        let all = self.0.lock().unwrap().objects.keys().map(listed).collect();
+        Box::pin(async { Ok(all) })
     }
 
     fn folders<'a>(&'a self, _: &'a str) -> ObjectFuture<'a, Vec<String>> {
-        panic!("a task lists nothing")
+        panic!("a task lists no directories")
     }
 
     fn delete<'a>(&'a self, _: &'a str) -> ObjectFuture<'a, ()> {
