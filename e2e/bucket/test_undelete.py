@@ -2,12 +2,13 @@
 
 import json
 import re
+from contextlib import suppress
 from urllib.parse import urlencode
 
 import mock_s3
 import pytest
 from buckets import KEEPS_HISTORY, cluster_with, commit, committed, values, wait_for_backup, wait_for_error
-from confluent_kafka import OFFSET_INVALID
+from confluent_kafka import OFFSET_INVALID, Producer
 from harness import Process, Worker, http, ports, program
 from harness.klamm import klamm
 from harness.processes import eventually
@@ -61,6 +62,41 @@ def test_a_recreated_topic_is_replaced_and_stays_restorable(shop):
     topics(shop, "restore", "payments", "--replace", "--id", replaced)
     assert values(shop, "payments") == [b"meanwhile"]
     assert committed(shop, "billing", "payments") == [1]
+
+
+def test_an_undelete_names_the_transactions_that_it_aborts(shop):
+    assert topics(shop, "restore", "payments", "--as", "before")["warnings"] == []
+
+    producer = Producer(shop.client_settings() | {"transactional.id": "billing"})
+    producer.init_transactions(60)
+    producer.begin_transaction()
+    for value in VALUES:
+        producer.produce("payments", value)
+    assert producer.flush(60) == 0
+    wait_for_backup(shop)
+
+    topics(shop, "delete", "payments")
+    [warning] = topics(shop, "restore", "payments")["warnings"]
+    assert "transactions" in warning and "offsets 10 to 19 of partition 0" in warning
+
+
+@pytest.mark.long
+def test_a_damaged_restore_says_how_to_get_the_replaced_topic_back(shop, tmp_path):
+    shop.create_topic("prices")
+    shop.produce("prices", [b"recognizable"])
+    topics(shop, "delete", "prices")
+    for path in tmp_path.glob("lake/cluster/**/*"):
+        with suppress(IsADirectoryError, FileNotFoundError):
+            if b"recognizable" in (content := path.read_bytes()):
+                path.write_bytes(content.replace(b"recognizable", b"Recognizable"))
+
+    shop.create_topic("prices")
+    shop.produce("prices", [b"live"])
+    replaced = topics(shop, "restore", "prices", "--replace", "--no-offsets")["replaced"]
+    wait_for_error(shop, "klamm topics restore prices --replace --accept-loss --id ID")
+
+    topics(shop, "restore", "prices", "--replace", "--accept-loss", "--id", replaced)
+    assert values(shop, "prices") == [b"live"]
 
 
 def test_a_deletion_records_whether_it_got_its_restore_point(tmp_path):

@@ -65,7 +65,16 @@ impl Bucket {
 
 /// Adds the topic and the remedy to the error of a source that has lost records.
 pub(super) fn explain(image: &Image, id: TopicIdPartition, error: BucketError) -> BucketError {
+    let is_undelete = matches!(Origin::of(image, id.topic), Some(Origin::Own { .. }));
+
     match (&error, image.topic_by_id(id.topic)) {
+        (_, Some(topic)) if is_undelete && error.lost_object().is_some() => BucketError::Refused(format!(
+            "the restore of {name}-{} cannot finish: {error}. Restore that object, or another time. To get a replaced \
+             topic back, find its id with `klamm topics --deleted`, and run `klamm topics restore {name} --replace \
+             --accept-loss --id ID`",
+            id.partition,
+            name = topic.name
+        )),
         (BucketError::Missing(_) | BucketError::NotCovered { .. }, Some(topic)) => {
             BucketError::Refused(format!(
                 "the source no longer has the records of {}-{} ({error}). Its cluster may have deleted them: \

@@ -90,10 +90,11 @@ pub enum Done {
     Emptied,
     Undeleted,
     RestoredWithoutOffsets,
+    RestoredWithWarnings,
 }
 
 impl Done {
-    const TEXTS: [&str; 10] = [
+    const TEXTS: [&str; 11] = [
         "Created.",
         "Saved.",
         "Deleted.",
@@ -104,6 +105,7 @@ impl Done {
         "The records are deleted.",
         "The topic is restored. Its groups continue at their former offsets in a moment.",
         "The topic is restored, without consumer group offsets.",
+        "The topic is restored, with the warnings below.",
     ];
 
     pub fn at(self, address: &str) -> Answer<Redirect> {

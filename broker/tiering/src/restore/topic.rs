@@ -1,6 +1,6 @@
 //! Restores one topic from the history of its cluster. It gets a new id, and its records keep their offsets.
 
-use super::{Partitions, effective_settings, look_up};
+use super::{Partitions, effective_settings, ids, look_up};
 use crate::{
     Host,
     choice::{Choice, choose_for_topic},
@@ -8,7 +8,7 @@ use crate::{
     source::Source,
     utc,
 };
-use klamm_archive::PointRef;
+use klamm_archive::{Point, PointRef};
 use klamm_metadata::{
     Image, Record, Resource, Topic,
     decide::{
@@ -156,6 +156,8 @@ impl TopicRestore {
             check_coordinator_logs(broker, &source, &backup).await?;
         }
 
+        warnings.extend(source.content().await?.and_then(|point| open_transactions(point, &topic)));
+
         let request = request.clone();
         Ok((Self { request, point, topic, settings, partitions, has_offsets, warnings }, losses))
     }
@@ -219,6 +221,30 @@ impl TopicRestore {
         records.extend(created);
         Ok(records)
     }
+}
+
+/// The restore aborts them, but their coordinators can have committed them since, together with their input offsets.
+fn open_transactions(point: &Point, topic: &BackupTopic) -> Option<String> {
+    const NAMED_MAX: usize = 20;
+
+    let marks = ids(topic).filter_map(|id| Some((id.partition, point.marks.get(&id)?)));
+    let mut open: Vec<_> = marks
+        .filter(|(_, mark)| mark.stable < mark.end)
+        .map(|(index, mark)| format!("{} to {} of partition {index}", mark.stable, mark.end.plus(-1)))
+        .collect();
+    if open.len() > NAMED_MAX {
+        let others = open.split_off(NAMED_MAX).len();
+        open.push(format!("and in {others} more partitions"));
+    }
+
+    (!open.is_empty()).then(|| {
+        format!(
+            "transactions that were open in the restore point are aborted, even if they were committed later. Their \
+             records are among the offsets {}: read them with isolation.level=read_uncommitted, or process their \
+             input again",
+            open.join(", ")
+        )
+    })
 }
 
 fn invalid(text: impl Into<String>) -> Refused {

@@ -53,6 +53,9 @@ pub async fn page(visit: Visit) -> Answer {
         @for topic in &all.restored { @if let Some(waits_for) = &topic.waits_for {
             p.notice.warn { "The group offsets of " (ui::link("topics", &topic.name)) " wait for " (waits_for) "." }
         } }
+        @for topic in &all.restored { @if let Some(loss) = &topic.loss {
+            p.notice.warn { "The restore of " (ui::link("topics", &topic.name)) " has warned: " (loss) "." }
+        } }
         (listing.show(&visit, TITLE, &columns, rows, ui::empty("No deleted topics", html! { (hint) })))
     };
     Ok(Page::new(TITLE, body))
@@ -101,6 +104,10 @@ pub async fn restore(visit: Visit) -> Answer<Redirect> {
     })
     .await;
 
-    let done = if outcome.has_offsets { Done::Undeleted } else { Done::RestoredWithoutOffsets };
+    let done = match (outcome.warnings.is_empty(), outcome.has_offsets) {
+        (false, _) => return Done::RestoredWithWarnings.at(PATH),
+        (true, true) => Done::Undeleted,
+        (true, false) => Done::RestoredWithoutOffsets,
+    };
     done.at(&url::page("topics", name))
 }

@@ -102,8 +102,8 @@ fn backup_failing(check: &mut Check<'_>) {
     check.fault(Warning, format!("The backup does not work: {failure}."), problems);
 
     let evidence = format!("On {}: {failure}.", list("broker", &ids));
-    let change =
-        "Check the bucket, its keys and the way to it. The brokers go on by themselves when it works again.";
+    let change = "Do what the error says. If it names no remedy, check the bucket, its keys and the way to it. The \
+         brokers go on by themselves when it works again.";
     check.report(Warning, Subject::Cluster, evidence, change);
 }
 
