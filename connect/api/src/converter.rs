@@ -1,9 +1,9 @@
 //! Between the bytes of a record and Connect's data.
 
-use crate::{Remarks, Result};
+use crate::Result;
 use async_trait::async_trait;
 use bytes::Bytes;
-use klamm_connect_core::{Data, SchemaRef};
+use klamm_connect_core::{Data, Distortions, SchemaRef};
 use klamm_records::BatchHeader;
 
 /// True if a batch is not from the worker of 309b13e5. That always had a producer id, and no transaction.
@@ -25,8 +25,8 @@ pub struct Surroundings<'a> {
 /// Converts the keys or the values of one task. `None` is null. A bad record gives [`crate::Error::Data`].
 #[async_trait]
 pub trait Converter: Send {
-    /// The converter counts there the values that it changes.
-    fn report_to(&mut self, _remarks: &Remarks) {}
+    /// Returns those of the last conversion.
+    fn take_distortions(&mut self) -> Distortions;
 
     async fn encode(&mut self, topic: &str, data: &Data) -> Result<Option<Bytes>>;
     async fn decode(&mut self, topic: &str, bytes: Option<&Bytes>) -> Result<Data>;

@@ -2,7 +2,7 @@
 
 use crate::{HeaderConverter, classes::is_known, converter, find, registry::settings::LATEST};
 use klamm_connect_api::{About, Direction};
-use klamm_connect_core::{Key, Problem, Settings, common, unknown_settings};
+use klamm_connect_core::{Distortion, Key, Problem, Settings, common, unknown_settings};
 use klamm_connect_transforms::Chain;
 
 const CONVERTERS: [Key; 3] = [common::KEY_CONVERTER, common::VALUE_CONVERTER, common::HEADER_CONVERTER];
@@ -18,7 +18,15 @@ pub fn check_connector(about: &About, settings: &Settings) -> Vec<Problem> {
     problems.extend(check_converters(settings));
     problems.extend(CONVERTERS.iter().filter(|_| is_sink).filter_map(|key| check_reader(settings, key)));
     problems.extend(Chain::check(settings));
+    problems.extend(check_accepted_changes(settings));
     problems
+}
+
+fn check_accepted_changes(settings: &Settings) -> Option<Problem> {
+    let known = Distortion::ALL.map(Distortion::cause);
+    let has_unknown = settings.list(&common::ACCEPTED_CHANGES).iter().any(|cause| !known.contains(cause));
+    has_unknown
+        .then(|| Problem::error(common::ACCEPTED_CHANGES.name, format!("takes only {}", known.join(", "))))
 }
 
 fn check_topics(settings: &Settings) -> Option<Problem> {

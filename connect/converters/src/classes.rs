@@ -9,7 +9,7 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use klamm_connect_api::{Converter, Result};
 use klamm_connect_core::{
-    Data, DataError, Key, Kind, Problem, Settings, misspelled_class, nearest, resolve_class,
+    Data, DataError, Distortions, Key, Kind, Problem, Settings, misspelled_class, nearest, resolve_class,
 };
 use klamm_registry_formats::Format;
 
@@ -45,8 +45,8 @@ enum Build {
 
 /// A converter that needs no registry.
 pub(crate) trait Local: Send {
-    fn encode(&mut self, data: &Data) -> Result<Option<Bytes>, DataError>;
-    fn decode(&mut self, bytes: Option<&Bytes>) -> Result<Data, DataError>;
+    fn encode(&mut self, data: &Data, found: &mut Distortions) -> Result<Option<Bytes>, DataError>;
+    fn decode(&mut self, bytes: Option<&Bytes>, found: &mut Distortions) -> Result<Data, DataError>;
 }
 
 const fn plain(names: &'static [&'static str], kind: fn() -> Kind) -> Class {
@@ -120,11 +120,12 @@ fn checked(
 }
 
 fn local(class: &Class, settings: &Settings) -> Result<HeaderConverter, Vec<Problem>> {
-    Ok(HeaderConverter(match class.build {
+    let local: Box<dyn Local> = match class.build {
         Build::Plain(kind) => Box::new(Plain::new(kind(), settings)),
         Build::Json => Box::new(JsonConverter::new(settings).map_err(|problem| vec![problem])?),
         _ => Box::new(plain::Guessing),
-    }))
+    };
+    Ok(HeaderConverter { local, distortions: Distortions::default() })
 }
 
 /// `settings` are those below `key.converter.` or `value.converter.`.
@@ -136,7 +137,10 @@ pub fn converter(class: &str, settings: &Settings, is_key: bool) -> Result<Box<d
     }
 }
 
-pub struct HeaderConverter(Box<dyn Local>);
+pub struct HeaderConverter {
+    local: Box<dyn Local>,
+    distortions: Distortions,
+}
 
 impl HeaderConverter {
     pub fn new(class: &str, settings: &Settings) -> Result<Self, Vec<Problem>> {
@@ -144,22 +148,28 @@ impl HeaderConverter {
     }
 
     pub fn encode(&mut self, data: &Data) -> Result<Option<Bytes>, DataError> {
-        self.0.encode(data)
+        self.distortions.0.clear();
+        self.local.encode(data, &mut self.distortions)
     }
 
     pub fn decode(&mut self, bytes: Option<&Bytes>) -> Result<Data, DataError> {
-        self.0.decode(bytes)
+        self.distortions.0.clear();
+        self.local.decode(bytes, &mut self.distortions)
     }
 }
 
 /// Each converter of headers also converts keys and values.
 #[async_trait]
 impl Converter for HeaderConverter {
+    fn take_distortions(&mut self) -> Distortions {
+        std::mem::take(&mut self.distortions)
+    }
+
     async fn encode(&mut self, _topic: &str, data: &Data) -> Result<Option<Bytes>> {
-        Ok(self.0.encode(data)?)
+        Ok(HeaderConverter::encode(self, data)?)
     }
 
     async fn decode(&mut self, _topic: &str, bytes: Option<&Bytes>) -> Result<Data> {
-        Ok(self.0.decode(bytes)?)
+        Ok(HeaderConverter::decode(self, bytes)?)
     }
 }

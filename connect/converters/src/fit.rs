@@ -1,7 +1,7 @@
 //! Fits a value into a registered schema, which with `use.latest.version` is not the value's own.
 
-use crate::{bad, names, options::Options};
-use klamm_connect_core::{DataError, Value, java};
+use crate::{avro, bad, names, options::Options};
+use klamm_connect_core::{DataError, Distortion, Distortions, Kind, Schema, Value, java};
 use klamm_registry_formats::json::exact_float;
 
 /// Finds the value for the field `at` of the registered schema. With `defaults`, its own default replaces null.
@@ -34,6 +34,29 @@ pub fn all_members(
             bad(format!("field {name}: the registered schema lacks it; the ReplaceField SMT drops fields"))
         }
         _ => Ok(()),
+    }
+}
+
+/// Finds the fields of structs that a registered Avro schema lacks.
+pub fn find_undeclared(value: &Value, registered: &Schema, found: &mut Distortions) {
+    match (value, &registered.kind) {
+        (Value::Array(items), Kind::Array(of)) => {
+            items.iter().for_each(|item| find_undeclared(item, of, found))
+        }
+        (Value::Map(entries), Kind::Map(_, of)) => {
+            entries.iter().for_each(|(_, item)| find_undeclared(item, of, found))
+        }
+        (Value::Struct(members), Kind::Struct(fields)) if registered.name.as_deref() != Some(avro::UNION) => {
+            for (at, (own, member)) in members.iter().enumerate().filter(|(_, (_, member))| !member.is_null())
+            {
+                let mut candidates = fields.get(at).into_iter().chain(fields);
+                match candidates.find(|one| one.name == own.name || names::becomes(&own.name, &one.name)) {
+                    Some(one) => found.within(&own.name, |found| find_undeclared(member, &one.schema, found)),
+                    None => found.add(Distortion::UndeclaredField, &own.name),
+                }
+            }
+        }
+        _ => {}
     }
 }
 

@@ -3,8 +3,10 @@
 use crate::{bad, classes::Local};
 use bytes::Bytes;
 use klamm_connect_core::{
-    Data, DataError, Key, Kind, Problem, Schema, SchemaRef, Settings, Type, Value, java, literal,
+    Data, DataError, Distortion, Distortions, Key, Kind, Problem, Schema, SchemaRef, Settings, Type, Value,
+    java, literal,
 };
+use std::borrow::Cow;
 
 const ENCODING: Key = Key::new(
     "converter.encoding",
@@ -48,12 +50,17 @@ impl Plain {
 }
 
 impl Local for Plain {
-    fn encode(&mut self, data: &Data) -> Result<Option<Bytes>, DataError> {
+    fn encode(&mut self, data: &Data, found: &mut Distortions) -> Result<Option<Bytes>, DataError> {
         Ok(Some(Bytes::from(match (&self.schema.kind, &data.value) {
             (_, Value::Null) => return Ok(None),
             (Kind::Bytes, Value::Bytes(bytes)) => return Ok(Some(bytes.clone())),
             (Kind::String, value) if self.is_latin => {
-                java::text(value).chars().map(|letter| u8::try_from(letter).unwrap_or(b'?')).collect()
+                let text = java::text(value);
+                found.add_if(
+                    text.chars().any(|letter| u8::try_from(letter).is_err()),
+                    Distortion::ReplacedCharacter,
+                );
+                text.chars().map(|letter| u8::try_from(letter).unwrap_or(b'?')).collect()
             }
             (Kind::String, value) => java::text(value).into_bytes(),
             (Kind::Boolean, Value::Boolean(flag)) => vec![u8::from(*flag)],
@@ -68,14 +75,18 @@ impl Local for Plain {
         })))
     }
 
-    fn decode(&mut self, bytes: Option<&Bytes>) -> Result<Data, DataError> {
+    fn decode(&mut self, bytes: Option<&Bytes>, found: &mut Distortions) -> Result<Data, DataError> {
         let Some(bytes) = bytes else { return Ok(Data::new(&self.schema, Value::Null)) };
         let value = match (&self.schema.kind, &bytes[..]) {
             (Kind::Bytes, _) => Value::Bytes(bytes.clone()),
             (Kind::String, _) if self.is_latin => {
                 Value::String(bytes.iter().copied().map(char::from).collect())
             }
-            (Kind::String, _) => Value::String(String::from_utf8_lossy(bytes).into_owned()),
+            (Kind::String, _) => {
+                let text = String::from_utf8_lossy(bytes);
+                found.add_if(matches!(text, Cow::Owned(_)), Distortion::ReplacedCharacter);
+                Value::String(text.into_owned())
+            }
             (Kind::Boolean, &[flag @ 0..=1]) => Value::Boolean(flag == 1),
             (Kind::Int16, all) => Value::Int16(i16::from_be_bytes(exactly(all)?)),
             (Kind::Int32, all) => Value::Int32(i32::from_be_bytes(exactly(all)?)),
@@ -95,11 +106,11 @@ fn exactly<const N: usize>(bytes: &[u8]) -> Result<[u8; N], DataError> {
 pub struct Guessing;
 
 impl Local for Guessing {
-    fn encode(&mut self, data: &Data) -> Result<Option<Bytes>, DataError> {
+    fn encode(&mut self, data: &Data, _: &mut Distortions) -> Result<Option<Bytes>, DataError> {
         Ok((!data.value.is_null()).then(|| literal::print(&data.value).into()))
     }
 
-    fn decode(&mut self, bytes: Option<&Bytes>) -> Result<Data, DataError> {
+    fn decode(&mut self, bytes: Option<&Bytes>, _: &mut Distortions) -> Result<Data, DataError> {
         Ok(bytes.map(|bytes| literal::parse(&String::from_utf8_lossy(bytes))).unwrap_or_default())
     }
 }

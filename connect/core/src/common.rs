@@ -67,6 +67,18 @@ pub const LOG_MESSAGES: Setting<bool> = Key::new(
     "It has no effect: the log always says where a rejected record is, and never has the record.",
 )
 .typed();
+pub const ACCEPTED_CHANGES: Key = Key::new(
+    "klamm.accept.changed.values",
+    Type::List,
+    "",
+    "The [causes](converters.md#changed-values) for which converters and SMTs may change values without a report.",
+);
+pub const RUNS_IN_DRILL: Key = Key::new(
+    "klamm.run.in.drill",
+    Type::Boolean,
+    "false",
+    "Runs the tasks also in a [restore drill](../guides/high-availability.md#run-a-restore-drill).",
+);
 pub const ALL: &[Key] = &[
     NAME,
     CLASS,
@@ -83,6 +95,8 @@ pub const ALL: &[Key] = &[
     RETRY_DELAY_MAX.key,
     LOG_ENABLE.key,
     LOG_MESSAGES.key,
+    ACCEPTED_CHANGES,
+    RUNS_IN_DRILL,
 ];
 
 pub const TOPICS: Key = Key::new("topics", Type::List, "", "The topics to read.");

@@ -131,12 +131,28 @@ impl DatePattern {
 
     /// Reads a time, in UTC unless it has an offset. As in Java, text may follow, and 13 is next year's January.
     pub fn parse(&self, text: &str) -> Result<i64, DataError> {
+        self.parse_checked(text).map(|(millis, _)| millis)
+    }
+
+    /// Also returns true if a person would read the text as another time.
+    pub fn parse_checked(&self, text: &str) -> Result<(i64, bool), DataError> {
         self.read(text).ok_or_else(|| DataError("a text does not match the pattern of dates".to_owned()))
     }
 
-    fn read(&self, mut rest: &str) -> Option<i64> {
+    /// True if the milliseconds are printed so that they look like another fraction, such as `.000123`.
+    #[must_use]
+    pub fn misprints(&self, millis: i64) -> bool {
+        millis % 1000 != 0 && self.parts.iter().any(|part| matches!(part, Part::Field('S', 4..)))
+    }
+
+    fn has_any(&self, letters: &str) -> bool {
+        self.parts.iter().any(|part| matches!(part, Part::Field(letter, _) if letters.contains(*letter)))
+    }
+
+    fn read(&self, mut rest: &str) -> Option<(i64, bool)> {
+        let mut is_misread = false;
         let (mut year, mut month, mut day, mut millis) = (1970, 1, 1, 0);
-        let has_day_hour = self.parts.iter().any(|part| matches!(part, Part::Field('H' | 'k', _)));
+        let has_day_hour = self.has_any("Hk");
         for (at, part) in self.parts.iter().enumerate() {
             let (letter, count) = match *part {
                 Part::Literal(letter) => {
@@ -171,18 +187,26 @@ impl DatePattern {
                         'h' => millis += if number == 12 { 0 } else { number * 3_600_000 },
                         'm' => millis += number * 60_000,
                         's' => millis += number * 1000,
-                        'S' => millis += number,
+                        'S' => {
+                            is_misread |= number != 0 && !(count.min(3)..=3).contains(&(before - rest.len()));
+                            millis += number;
+                        }
                         _ => {}
                     }
                 }
             }
         }
+        // A pattern without seconds leaves the rest out on purpose.
+        is_misread |= self.has_any("s") && rest.contains(|letter: char| matches!(letter, '1'..='9'));
+        is_misread |= !(1..=12).contains(&month);
+
         let year = year + (month - 1).div_euclid(12);
         let month = (month - 1).rem_euclid(12) as i8 + 1;
         // October 1582 lacks ten days, so counting from the first day is only for a day beyond its month.
         let exact = i8::try_from(day).ok().and_then(|day| self.calendar().days(year, month, day));
         let days = exact.unwrap_or(self.calendar().days(year, month, 1)? + day - 1);
-        days.checked_mul(DAY_MILLIS)?.checked_add(millis)
+        is_misread |= exact.is_none() && !self.has_any("D");
+        Some((days.checked_mul(DAY_MILLIS)?.checked_add(millis)?, is_misread))
     }
 }
 

@@ -5,6 +5,7 @@
 pub mod calendar;
 pub mod common;
 pub mod dates;
+mod distortion;
 pub mod evolution;
 pub mod file;
 pub mod java;
@@ -20,6 +21,7 @@ mod typed;
 mod value;
 mod worker_file;
 
+pub use distortion::{Distortion, Distortions};
 pub use record::{Header, Record};
 pub use schema::{Field, Kind, Logical, Schema, SchemaRef};
 pub use settings::{Fallback, Key, Problem, Properties, Settings, Severity, Type};

@@ -7,7 +7,8 @@ use crate::{
 };
 use bigdecimal::{BigDecimal, ToPrimitive, num_bigint::BigInt};
 use klamm_connect_core::{
-    Data, DataError, Field, Key, Kind, Problem, Schema, Settings, Type, Value, java, literal,
+    Data, DataError, Distortion, Distortions, Field, Key, Kind, Problem, Schema, Settings, Type, Value, java,
+    literal,
 };
 
 const SPEC: Key =
@@ -21,9 +22,13 @@ pub fn build(settings: &Settings, side: Side) -> Built {
         && !whole.contains(':')
     {
         let kind = kind(whole)?;
-        return side.unless_null(move |data| {
+        return side.lossy_step(move |data, found| {
+            if data.value.is_null() {
+                return Ok(data);
+            }
+
             let schema = data.schema.map(|old| schemas.get(&old, || cast_schema(&old, &kind))).transpose()?;
-            Ok(Data { schema, value: cast(data.value, &kind)? })
+            Ok(Data { schema, value: cast_checked(data.value, &kind, found)? })
         });
     }
     let pair = |pair: &String| {
@@ -32,9 +37,15 @@ pub fn build(settings: &Settings, side: Side) -> Built {
     };
     let casts: std::collections::BTreeMap<String, Kind> =
         spec.iter().map(pair).collect::<Result<_, Problem>>()?;
-    side.unless_null(move |data| {
+    side.lossy_step(move |data, found| {
+        if data.value.is_null() {
+            return Ok(data);
+        }
+
         let mut fields = Fields::of(data, defaults)?;
-        casts.iter().try_for_each(|(name, kind)| fields.change(name, |value| cast(value, kind)))?;
+        for (name, kind) in &casts {
+            found.within(name, |found| fields.change(name, |value| cast_checked(value, kind, found)))?;
+        }
         let field = |field: &Field| match casts.get(&field.name) {
             Some(kind) => {
                 Ok(Field { name: field.name.clone(), schema: cast_schema(&field.schema, kind)?.shared() })
@@ -72,6 +83,43 @@ fn kind(word: &str) -> Result<Kind, Problem> {
 fn cast_schema(old: &Schema, kind: &Kind) -> Result<Schema, DataError> {
     let default = old.default.clone().map(|value| cast(value, kind)).transpose()?;
     Ok(Schema { default, ..Schema::of(kind.clone()).optional(old.optional) })
+}
+
+/// A cast asks for the loss of a fraction, but not for another whole number.
+fn cast_checked(value: Value, kind: &Kind, found: &mut Distortions) -> Result<Value, DataError> {
+    if let (Value::String(text), Kind::Boolean) = (&value, kind) {
+        let is_understood =
+            ["true", "false", "f", "no", "n", "0"].iter().any(|word| text.eq_ignore_ascii_case(word));
+        found.add_if(!is_understood, Distortion::Overflow);
+    }
+
+    let before = whole_part(&value);
+    let was_float = matches!(value, Value::Float32(_) | Value::Float64(_));
+    let result = cast(value, kind)?;
+
+    let differs = before.zip(whole_part(&result)).is_some_and(|(before, after)| before != after);
+    match kind {
+        Kind::Float32 | Kind::Float64 => found.add_if(differs && !was_float, Distortion::InexactFloat),
+        Kind::String => {}
+        _ => found.add_if(differs, Distortion::Overflow),
+    }
+    Ok(result)
+}
+
+/// NaN and numbers beyond 128 bits give one that no integer of Connect has.
+fn whole_part(value: &Value) -> Option<i128> {
+    let whole = match value {
+        Value::Int8(number) => number.to_i128(),
+        Value::Int16(number) => number.to_i128(),
+        Value::Int32(number) | Value::Date(number) | Value::Time(number) => number.to_i128(),
+        Value::Int64(number) | Value::Timestamp(number) => number.to_i128(),
+        Value::Float32(number) => number.to_i128(),
+        Value::Float64(number) => number.to_i128(),
+        Value::Decimal(number) => number.to_i128(),
+        Value::String(text) => return text.parse().ok(),
+        _ => return None,
+    };
+    Some(whole.unwrap_or(i128::MAX))
 }
 
 pub fn cast(value: Value, kind: &Kind) -> Result<Value, DataError> {

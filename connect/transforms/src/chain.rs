@@ -1,9 +1,9 @@
 //! The transformations of one connector, each with its predicate.
 
-use crate::{Class, PREDICATES, Step, TRANSFORMATIONS, outbox, parts::Side, unwrap};
+use crate::{Class, PREDICATES, Step, StepContext, TRANSFORMATIONS, outbox, parts::Side, unwrap};
 use klamm_connect_core::{
-    Data, DataError, Key, Problem, Record, Settings, Severity, Type, Value, common, misspelled_class,
-    nearest, resolve_class, unknown_settings,
+    Data, DataError, Distortions, Key, Problem, Record, Settings, Severity, Type, Value, common,
+    misspelled_class, nearest, resolve_class, unknown_settings,
 };
 use std::sync::Arc;
 
@@ -15,6 +15,7 @@ pub struct Chain {
     links: Vec<Link>,
     warnings: Vec<Problem>,
     dropped: Option<Dropped>,
+    context: StepContext,
 }
 
 /// A filtered change event that the user may miss.
@@ -86,7 +87,7 @@ impl Chain {
         if problems.iter().any(|problem| problem.severity == Severity::Error) {
             return Err(problems);
         }
-        Ok(Self { links, warnings: problems, dropped: None })
+        Ok(Self { links, warnings: problems, dropped: None, context: StepContext::default() })
     }
 
     #[must_use]
@@ -119,18 +120,25 @@ impl Chain {
         self.dropped
     }
 
+    /// Returns those of the last record.
+    pub fn take_distortions(&mut self) -> Distortions {
+        std::mem::take(&mut self.context.distortions)
+    }
+
     /// Only the record of a sink has an offset. Returns nothing for a record that is filtered out.
     pub fn apply(&mut self, mut record: Record, offset: Option<i64>) -> Result<Option<Record>, Failure> {
+        self.context = StepContext { offset, ..StepContext::default() };
+
         for Link { class, step, condition, drops } in &mut self.links {
             let failure = |error| Failure { class, error };
             if let Some((test, wanted)) = condition
-                && test(&mut record, offset).map_err(failure)? != *wanted
+                && test(&mut record, &mut self.context).map_err(failure)? != *wanted
             {
                 continue;
             }
 
             let dropped = drops.filter(|kind| kind.matches(&record.value));
-            if !step(&mut record, offset).map_err(failure)? {
+            if !step(&mut record, &mut self.context).map_err(failure)? {
                 self.dropped = dropped;
                 return Ok(None);
             }

@@ -56,7 +56,8 @@ pub fn insert(settings: &Settings, side: Side) -> Built {
     let (text, defaults, mut schemas) =
         (settings.text(&VALUE).to_owned(), settings.flag(&DEFAULTS), Schemas::default());
     let needs_offset = settings.get(&OFFSET).is_some();
-    Ok(Box::new(move |record, offset| {
+    Ok(Box::new(move |record, context| {
+        let offset = context.offset;
         if side.of(record).value.is_null() {
             return Ok(true);
         }

@@ -21,11 +21,19 @@ mod unwrap;
 pub use chain::{Chain, Dropped, Failure, missing_classes};
 pub use predicates::PREDICATES;
 
-use klamm_connect_core::{DataError, Key, Problem, Record, Settings};
+use klamm_connect_core::{DataError, Distortions, Key, Problem, Record, Settings};
 
-/// Changes a record, and says whether it stays. The number is the offset of a sink's record.
-type Step = Box<dyn FnMut(&mut Record, Option<i64>) -> Result<bool, DataError> + Send>;
+/// Changes a record, and says whether it stays.
+type Step = Box<dyn FnMut(&mut Record, &mut StepContext) -> Result<bool, DataError> + Send>;
 type Built = Result<Step, Problem>;
+
+/// Accompanies one record through the steps.
+#[derive(Default)]
+struct StepContext {
+    /// Only the record of a sink has one.
+    offset: Option<i64>,
+    distortions: Distortions,
+}
 
 pub struct Class {
     pub name: &'static str,

@@ -1,7 +1,7 @@
 //! The shared parts of the transformations.
 
 use crate::Built;
-use klamm_connect_core::{Data, DataError, Key, Problem, Record, SchemaRef, Settings, Type};
+use klamm_connect_core::{Data, DataError, Distortions, Key, Problem, Record, SchemaRef, Settings, Type};
 use std::sync::Arc;
 
 pub const DEFAULTS: Key =
@@ -20,14 +20,22 @@ impl Side {
 
     /// A step that replaces the key or the value.
     pub fn step(self, mut change: impl FnMut(Data) -> Result<Data, DataError> + Send + 'static) -> Built {
-        Ok(Box::new(move |record, _| {
+        self.lossy_step(move |data, _| change(data))
+    }
+
+    /// The same, for a change that can distort values.
+    pub fn lossy_step(
+        self,
+        mut change: impl FnMut(Data, &mut Distortions) -> Result<Data, DataError> + Send + 'static,
+    ) -> Built {
+        Ok(Box::new(move |record, context| {
             let data = self.of(record);
-            *data = change(std::mem::take(data))?;
+            *data = change(std::mem::take(data), &mut context.distortions)?;
             Ok(true)
         }))
     }
 
-    /// The same, but null passes unchanged.
+    /// Like [`Side::step`], but null passes unchanged.
     pub fn unless_null(
         self,
         mut change: impl FnMut(Data) -> Result<Data, DataError> + Send + 'static,

@@ -7,7 +7,8 @@ use crate::{
 };
 use jiff::tz::TimeZone;
 use klamm_connect_core::{
-    Data, DataError, Field, Key, Kind, Logical, Problem, Schema, Settings, Type, Value,
+    Data, DataError, Distortion, Distortions, Field, Key, Kind, Logical, Problem, Schema, Settings, Type,
+    Value,
     dates::DatePattern,
     java::{self, DAY_MILLIS},
 };
@@ -49,7 +50,7 @@ pub fn build(settings: &Settings, side: Side) -> Built {
     }
     let (name, defaults, mut schemas) =
         (settings.text(&FIELD).to_owned(), settings.flag(&DEFAULTS), Schemas::default());
-    side.step(move |data| {
+    side.lossy_step(move |data, found| {
         let field = |field: &Field| match field.name == name {
             true => Field { name: name.clone(), schema: conversion.schema(&field.schema).shared() },
             false => field.clone(),
@@ -60,10 +61,10 @@ pub fn build(settings: &Settings, side: Side) -> Built {
         };
         if name.is_empty() || data.value.is_null() {
             let schema = data.schema.map(|old| schemas.get(&old, || schema(&old))).transpose()?;
-            return Ok(Data { schema, value: conversion.convert(data.value)? });
+            return Ok(Data { schema, value: conversion.convert(data.value, found)? });
         }
         let mut fields = Fields::of(data, defaults)?;
-        fields.change(&name, |value| conversion.convert(value))?;
+        found.within(&name, |found| fields.change(&name, |value| conversion.convert(value, found)))?;
         fields.finish(|old| schemas.get(old, || schema(old)))
     })
 }
@@ -80,7 +81,7 @@ impl Conversion {
         schema.optional(old.optional)
     }
 
-    fn convert(&self, value: Value) -> Result<Value, DataError> {
+    fn convert(&self, value: Value, found: &mut Distortions) -> Result<Value, DataError> {
         let pattern =
             || self.pattern.as_ref().ok_or_else(|| DataError("a string needs the setting format".to_owned()));
         let rescale = |number: i64, from: i128, to: i128| {
@@ -88,14 +89,33 @@ impl Conversion {
         };
         let millis = match &value {
             Value::Null => return Ok(value),
-            Value::String(text) => pattern()?.parse(text)?,
-            Value::Int64(number) => rescale(*number, self.unit_nanos, 1_000_000),
+            Value::String(text) => {
+                let (millis, is_misread) = pattern()?.parse_checked(text)?;
+                found.add_if(is_misread, Distortion::MisreadTime);
+                millis
+            }
+            Value::Int64(number) => {
+                // A date or a format says which parts the user wants.
+                let has_rest = i128::from(*number) * self.unit_nanos % 1_000_000 != 0;
+                found.add_if(
+                    has_rest && !matches!(self.target, "Date" | "string"),
+                    Distortion::SubMillisecond,
+                );
+                rescale(*number, self.unit_nanos, 1_000_000)
+            }
             _ => java::millis(&value)
                 .ok_or_else(|| DataError("a time is a string, an int64 or a date".to_owned()))?,
         };
         Ok(match self.target {
-            "string" => Value::String(pattern()?.format(millis, &TimeZone::UTC)?),
-            "unix" => Value::Int64(rescale(millis, 1_000_000, self.unit_nanos)),
+            "string" => {
+                found.add_if(pattern()?.misprints(millis), Distortion::MisreadTime);
+                Value::String(pattern()?.format(millis, &TimeZone::UTC)?)
+            }
+            "unix" => {
+                let number = rescale(millis, 1_000_000, self.unit_nanos);
+                found.add_if(number != millis && matches!(number, i64::MIN | i64::MAX), Distortion::Overflow);
+                Value::Int64(number)
+            }
             "Date" => Value::Date(millis.div_euclid(DAY_MILLIS) as i32),
             "Time" => Value::Time(millis.rem_euclid(DAY_MILLIS) as i32),
             _ => Value::Timestamp(millis),

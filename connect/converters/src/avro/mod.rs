@@ -16,7 +16,7 @@ use std::sync::Arc;
 
 const NAMESPACE: &str = "io.confluent.connect.avro";
 /// A struct with this name stands for a union. At most one of its fields is not null.
-const UNION: &str = "io.confluent.connect.avro.Union";
+pub(crate) const UNION: &str = "io.confluent.connect.avro.Union";
 /// The parameter with the name of an enum. With a dot, it begins the parameter of each symbol.
 const ENUM: &str = "io.confluent.connect.avro.Enum";
 /// The record for an entry of a map whose keys are not strings.

@@ -3,20 +3,34 @@
 use super::{Node, Wire};
 use crate::options::Options;
 use bytes::Bytes;
-use klamm_connect_core::{Kind, Logical, Schema, SchemaRef, Struct, Value, java};
+use klamm_connect_core::{Distortion, Distortions, Kind, Logical, Schema, SchemaRef, Struct, Value, java};
 use klamm_registry_formats::BadRecord;
 use klamm_registry_formats::avro::{Model, Scalar, Step, Type, Visitor};
 
 /// `root` is the node of `model`.
-pub fn read(model: &Model, root: &Node, payload: &[u8], options: Options) -> Result<Value, BadRecord> {
+pub fn read(
+    model: &Model,
+    root: &Node,
+    payload: &[u8],
+    options: Options,
+    found: &mut Distortions,
+) -> Result<Value, BadRecord> {
     let budget = crate::TYPES_MAX + 16 * payload.len();
-    let mut builder = Builder { next: (root, &root.schema), open: Vec::new(), values: Vec::new(), budget };
+    let mut builder = Builder {
+        next: (root, &root.schema),
+        open: Vec::new(),
+        values: Vec::new(),
+        budget,
+        payload,
+        has_repaired: false,
+    };
     if model.is_raw() && options.is_java() {
         // The setting says that no decimal has a length.
         builder.scalar(model.get(model.root), Scalar::Bytes(payload))?;
     } else {
         model.read(payload, &mut builder)?;
     }
+    found.add_if(builder.has_repaired, Distortion::ReplacedCharacter);
     Ok(builder.values.pop().unwrap_or_default())
 }
 
@@ -31,12 +45,20 @@ struct Builder<'a> {
     values: Vec<Value>,
     /// Some values take no byte, so the length of a record does not limit their memory.
     budget: usize,
+    payload: &'a [u8],
+    has_repaired: bool,
 }
 
 impl Visitor for Builder<'_> {
     const REPAIRS_TEXT: bool = true;
 
     fn scalar(&mut self, _: &Type, found: Scalar<'_>) -> Result<(), BadRecord> {
+        // The reader copies a string only to repair it.
+        if let Scalar::String(text) = &found {
+            let is_copy = !self.payload.as_ptr_range().contains(&text.as_ptr());
+            self.has_repaired |= is_copy && text.contains(char::REPLACEMENT_CHARACTER);
+        }
+
         self.push(
             scalar(found, self.next.1)
                 .ok_or_else(|| BadRecord::new("it does not fit its type in Connect"))?,

@@ -67,7 +67,8 @@ impl Decoder {
     }
 
     pub fn read(&self, bytes: &[u8]) -> Result<Value, DataError> {
-        read(model(&self.parsed)?, &self.root, bytes, Options::default()).map_err(refused)
+        read(model(&self.parsed)?, &self.root, bytes, Options::default(), &mut Default::default())
+            .map_err(refused)
     }
 }
 

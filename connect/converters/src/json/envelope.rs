@@ -47,8 +47,9 @@ pub fn read(json: &Json, dialect: Dialect) -> Result<SchemaRef, DataError> {
         ..Schema::of(kind)
     };
     if let Some(default) = json.get("default") {
-        schema.default = Some(read::value(Some(&schema.clone().shared()), default, dialect)?)
-            .filter(|value| !value.is_null());
+        schema.default =
+            Some(read::value(Some(&schema.clone().shared()), default, dialect, &mut Default::default())?)
+                .filter(|value| !value.is_null());
     }
     Ok(schema.shared())
 }

@@ -8,7 +8,9 @@ pub use write::{Style, write};
 
 use crate::{bad, classes::Local, refused};
 use bytes::Bytes;
-use klamm_connect_core::{Data, DataError, Key, Kind, Problem, Schema, SchemaRef, Settings, Type};
+use klamm_connect_core::{
+    Data, DataError, Distortions, Key, Kind, Problem, Schema, SchemaRef, Settings, Type,
+};
 use klamm_registry_formats::json::{Json, Order, parse_like_jackson};
 use std::{collections::HashMap, sync::Arc};
 
@@ -124,7 +126,7 @@ impl JsonConverter {
 }
 
 impl Local for JsonConverter {
-    fn encode(&mut self, data: &Data) -> Result<Option<Bytes>, DataError> {
+    fn encode(&mut self, data: &Data, _: &mut Distortions) -> Result<Option<Bytes>, DataError> {
         if data.schema.is_none() && data.value.is_null() {
             return Ok(None);
         }
@@ -139,15 +141,15 @@ impl Local for JsonConverter {
         Ok(Some(out.into()))
     }
 
-    fn decode(&mut self, bytes: Option<&Bytes>) -> Result<Data, DataError> {
+    fn decode(&mut self, bytes: Option<&Bytes>, found: &mut Distortions) -> Result<Data, DataError> {
         let Some(bytes) = bytes else { return Ok(Data::default()) };
         if let Some((schema, payload)) = self.split_like_last(bytes) {
-            return Ok(Data::new(schema, read::value(Some(schema), &payload, self.dialect)?));
+            return Ok(Data::new(schema, read::value(Some(schema), &payload, self.dialect, found)?));
         }
 
         let json = parse(bytes)?;
         let (schema, payload) = match (json.get("schema"), json.get("payload")) {
-            _ if !self.has_envelopes => return Ok(Data::schemaless(read::schemaless(json))),
+            _ if !self.has_envelopes => return Ok(Data::schemaless(read::schemaless(json, found))),
             _ if self.fixed.is_some() => (self.fixed.clone(), &json),
             (Some(schema), Some(payload)) if json.members().len() == 2 => (self.schema_of(schema)?, payload),
             _ => {
@@ -156,7 +158,7 @@ impl Local for JsonConverter {
                 );
             }
         };
-        Ok(Data { value: read::value(schema.as_ref(), payload, self.dialect)?, schema })
+        Ok(Data { value: read::value(schema.as_ref(), payload, self.dialect, found)?, schema })
     }
 }
 
@@ -172,7 +174,8 @@ mod tests {
         let mut used = JsonConverter::new(&Settings::default()).unwrap();
         for record in records.iter().chain(&records) {
             let mut new = JsonConverter::new(&Settings::default()).unwrap();
-            assert_eq!(used.decode(Some(record)), new.decode(Some(record)));
+            let found = &mut Distortions::default();
+            assert_eq!(used.decode(Some(record), found), new.decode(Some(record), found));
             assert!(used.last.is_some());
         }
     }

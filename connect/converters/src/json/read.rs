@@ -6,12 +6,20 @@ use crate::{
     json_schema::{ONE_OF, UNTYPED},
 };
 use base64::{Engine, prelude::BASE64_STANDARD};
-use klamm_connect_core::{DataError, Field, Kind, Logical, SchemaRef, Struct, Value, java};
-use klamm_registry_formats::json::{Json, Order};
+use klamm_connect_core::{
+    DataError, Distortion, Distortions, Field, Kind, Logical, SchemaRef, Struct, Value, java,
+};
+use klamm_registry_formats::json::{Json, Order, exact_float};
+use std::collections::HashSet;
 
-pub fn value(schema: Option<&SchemaRef>, json: &Json, dialect: Dialect) -> Result<Value, DataError> {
-    let Some(schema) = schema else { return Ok(schemaless(json.clone())) };
-    let inner = |schema: &SchemaRef, json: &Json| value(Some(schema), json, dialect);
+pub fn value(
+    schema: Option<&SchemaRef>,
+    json: &Json,
+    dialect: Dialect,
+    found: &mut Distortions,
+) -> Result<Value, DataError> {
+    let Some(schema) = schema else { return Ok(schemaless(json.clone(), found)) };
+    let mut inner = |schema: &SchemaRef, json: &Json| value(Some(schema), json, dialect, found);
     Ok(match (&schema.kind, json) {
         (_, Json::Null) => match &schema.default {
             Some(default) if dialect.style.defaults => default.clone(),
@@ -45,33 +53,78 @@ pub fn value(schema: Option<&SchemaRef>, json: &Json, dialect: Dialect) -> Resul
             Value::Map(pairs.iter().map(entry).collect::<Result<_, _>>()?)
         }
         (Kind::Struct(_), _) if dialect.is_confluent && schema.name.as_deref() == Some(ONE_OF) => {
-            union(schema, json, dialect)?
+            union(schema, json, dialect, found)?
         }
         (Kind::Struct(fields), Json::Object(..)) => {
-            let field = |field: &Field| {
-                inner(&field.schema, json.get(&field.name).unwrap_or(&Json::Null))
-                    .map_err(in_field(&field.name))
-            };
-            Value::Struct(Struct {
-                schema: schema.clone(),
-                values: fields.iter().map(field).collect::<Result<_, _>>()?,
-            })
+            Value::Struct(Struct { schema: schema.clone(), values: members(fields, json, dialect, found)? })
         }
-        _ => scalar(&schema.kind, schema.logical(), json)
-            .map_or_else(|| bad("it does not have the type of its schema"), Ok)?,
+        _ => {
+            let Some(read) = scalar(&schema.kind, schema.logical(), json) else {
+                return bad("it does not have the type of its schema");
+            };
+            found.add_if(
+                matches!(json, Json::Number(digits) if is_rounded(digits, &read)),
+                Distortion::InexactFloat,
+            );
+            read
+        }
     })
+}
+
+fn members(
+    fields: &[Field],
+    json: &Json,
+    dialect: Dialect,
+    found: &mut Distortions,
+) -> Result<Vec<Value>, DataError> {
+    let mut values = Vec::with_capacity(fields.len());
+    let mut present = 0;
+    for Field { name, schema } in fields {
+        let member = json.get(name).inspect(|_| present += 1).unwrap_or(&Json::Null);
+        let read = found.within(name, |found| value(Some(schema), member, dialect, found));
+        values.push(read.map_err(in_field(name))?);
+    }
+
+    if present < json.members().len() {
+        let declared: HashSet<_> = fields.iter().map(|field| &field.name).collect();
+        for (name, member) in json.members() {
+            if *member != Json::Null && !declared.contains(name) {
+                found.add(Distortion::UndeclaredField, name);
+            }
+        }
+    }
+    Ok(values)
+}
+
+/// The exact test is slow. Most numbers have few digits, or were printed from a float.
+fn is_rounded(digits: &str, read: &Value) -> bool {
+    let is_short = |most: u32| digits.len() <= most as usize && !digits.contains(['e', 'E']);
+    match read {
+        Value::Float32(number) => {
+            !is_short(f32::DIGITS) && number.to_string() != digits && exact_float::<f32>(digits).is_none()
+        }
+        Value::Float64(number) => {
+            !is_short(f64::DIGITS) && number.to_string() != digits && exact_float::<f64>(digits).is_none()
+        }
+        _ => false,
+    }
 }
 
 /// Takes the first of the branches that know most members of the value. Only that one is read, because to try them all
 /// takes exponential time in nested unions.
-fn union(schema: &SchemaRef, json: &Json, dialect: Dialect) -> Result<Value, DataError> {
+fn union(
+    schema: &SchemaRef,
+    json: &Json,
+    dialect: Dialect,
+    found: &mut Distortions,
+) -> Result<Value, DataError> {
     let branches = schema.fields().iter().enumerate().rev();
     let Some((at, branch)) = branches.max_by_key(|(_, branch)| likeness(&branch.schema, json)) else {
         return bad("its union has no branch");
     };
 
     let mut values = vec![Value::Null; schema.fields().len()];
-    values[at] = value(Some(&branch.schema), json, dialect)?;
+    values[at] = value(Some(&branch.schema), json, dialect, found)?;
     Ok(Value::Struct(Struct { schema: schema.clone(), values }))
 }
 
@@ -116,7 +169,7 @@ pub fn scalar(kind: &Kind, logical: Option<Logical>, json: &Json) -> Option<Valu
     })
 }
 
-pub fn schemaless(json: Json) -> Value {
+pub fn schemaless(json: Json, found: &mut Distortions) -> Value {
     match json {
         Json::Null => Value::Null,
         Json::Bool(flag) => Value::Boolean(flag),
@@ -125,15 +178,20 @@ pub fn schemaless(json: Json) -> Value {
                 java::parse_decimal(&digits).filter(|_| !digits.contains(['.', 'e', 'E'])).map(Value::Decimal)
             };
             let whole = digits.parse().ok().map(Value::Int64).or_else(long);
-            whole.unwrap_or_else(|| Value::Float64(digits.parse().unwrap_or(f64::NAN)))
+            let read = whole.unwrap_or_else(|| Value::Float64(digits.parse().unwrap_or(f64::NAN)));
+            found.add_if(is_rounded(&digits, &read), Distortion::InexactFloat);
+            read
         }
         Json::String(text) => Value::String(text),
-        Json::Array(items) => Value::Array(items.into_iter().map(schemaless).collect()),
+        Json::Array(items) => Value::Array(items.into_iter().map(|one| schemaless(one, found)).collect()),
         Json::Object(object) => Value::Map(
             object
                 .into_members()
                 .into_iter()
-                .map(|(name, one)| (Value::String(name), schemaless(one)))
+                .map(|(name, one)| {
+                    let read = found.within(&name, |found| schemaless(one, found));
+                    (Value::String(name), read)
+                })
                 .collect(),
         ),
     }

@@ -49,9 +49,13 @@ impl Importer {
             .filter(|_| !schema.optional || self.options.quirks.takes_registered_defaults)
         {
             schema.default = match default {
-                Json::Array(_) if self.options.is_java() => {
-                    read::value(Some(&schema.clone().shared()), default, dialect(self.options)).ok()
-                }
+                Json::Array(_) if self.options.is_java() => read::value(
+                    Some(&schema.clone().shared()),
+                    default,
+                    dialect(self.options),
+                    &mut Default::default(),
+                )
+                .ok(),
                 _ => read::scalar(&schema.kind, schema.logical(), default),
             };
         }

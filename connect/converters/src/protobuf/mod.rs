@@ -8,7 +8,7 @@ mod write;
 pub use export::export;
 
 use crate::{bad, options::Options, refused};
-use klamm_connect_core::{Data, DataError, Kind, Schema, SchemaRef};
+use klamm_connect_core::{Data, DataError, Distortions, Kind, Schema, SchemaRef};
 use klamm_registry_formats::Messages;
 use prost_reflect::{FieldDescriptor, MessageDescriptor, OneofDescriptor, ReflectMessage};
 use std::collections::HashMap;
@@ -34,14 +34,12 @@ const WRAPPERS: [(&str, &str); 9] = [
 /// The schemas of the messages that were read, by their full names.
 pub type Schemas = HashMap<String, SchemaRef>;
 
-/// The fields of a written record that were null, and have no presence.
-pub type Nulls = Vec<FieldDescriptor>;
-
 pub fn read(
     messages: Messages<'_>,
     schemas: &mut Schemas,
     payload: &[u8],
     options: Options,
+    found: &mut Distortions,
 ) -> Result<Data, DataError> {
     let message = messages.read(payload).map_err(refused)?;
     let descriptor = message.descriptor();
@@ -50,7 +48,7 @@ pub fn read(
     }
 
     let schema = &schemas[descriptor.full_name()];
-    Ok(Data::new(schema, read::message(&message, schema, options)?))
+    Ok(Data::new(schema, read::message(&message, schema, options, found)?))
 }
 
 /// Writes the message that has the name of the value's schema, or else the first.
@@ -58,7 +56,7 @@ pub fn write(
     messages: Messages<'_>,
     data: &Data,
     options: Options,
-    nulls: &mut Nulls,
+    found: &mut Distortions,
 ) -> Result<Vec<u8>, DataError> {
     let name =
         data.schema.as_deref().and_then(|schema| wrapper(schema).map(|one| one.0).or(schema.name.as_deref()));
@@ -67,7 +65,7 @@ pub fn write(
     let Some(descriptor) = named.or_else(|| messages.file().messages().next()) else {
         return bad("the schema has no message");
     };
-    messages.write(&write::message(descriptor, &data.value, options, nulls)?).map_err(refused)
+    messages.write(&write::message(descriptor, &data.value, options, found)?).map_err(refused)
 }
 
 /// Returns the row of [`WRAPPERS`] for a scalar without a logical type.

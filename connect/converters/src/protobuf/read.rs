@@ -2,7 +2,9 @@
 
 use super::{oneofs, plain_fields, wrapped};
 use crate::{bad, in_field, options::Options};
-use klamm_connect_core::{DataError, Field, Kind, Logical, SchemaRef, Struct, Value, java};
+use klamm_connect_core::{
+    DataError, Distortion, Distortions, Field, Kind, Logical, SchemaRef, Struct, Value, java,
+};
 use prost_reflect::{DynamicMessage, FieldDescriptor, Kind as Type, ReflectMessage, Value as Proto};
 use std::collections::BTreeMap;
 
@@ -10,28 +12,39 @@ fn fitting(value: Option<Value>) -> Result<Value, DataError> {
     value.map_or_else(|| bad("it does not fit its type in Connect"), Ok)
 }
 
-pub fn message(message: &DynamicMessage, schema: &SchemaRef, options: Options) -> Result<Value, DataError> {
+pub fn message(
+    message: &DynamicMessage,
+    schema: &SchemaRef,
+    options: Options,
+    found: &mut Distortions,
+) -> Result<Value, DataError> {
     let descriptor = message.descriptor();
     if let Some(kind) = schema.logical() {
-        return fitting(logical(kind, message, options));
+        return fitting(logical(kind, message, options, found));
     }
     if let Some(only) = wrapped(&descriptor).filter(|_| schema.fields().is_empty()) {
-        return field(message, &only, schema, options);
+        return field(message, &only, schema, options, found);
     }
 
     let mut values = Vec::new();
     for (_, oneof) in oneofs(&descriptor, options) {
         let rest = &schema.fields()[values.len()..];
         if options.flattens_oneofs {
-            values.extend(fields(message, oneof.fields(), rest, options)?);
+            values.extend(fields(message, oneof.fields(), rest, options, found)?);
         } else if oneof.fields().any(|one| message.has_field(&one)) {
-            let members = fields(message, oneof.fields(), rest[0].schema.fields(), options)?;
+            let members = fields(message, oneof.fields(), rest[0].schema.fields(), options, found)?;
             values.push(Value::Struct(Struct { schema: rest[0].schema.clone(), values: members }));
         } else {
             values.push(Value::Null);
         }
     }
-    values.extend(fields(message, plain_fields(&descriptor), &schema.fields()[values.len()..], options)?);
+    values.extend(fields(
+        message,
+        plain_fields(&descriptor),
+        &schema.fields()[values.len()..],
+        options,
+        found,
+    )?);
     Ok(Value::Struct(Struct { schema: schema.clone(), values }))
 }
 
@@ -40,9 +53,13 @@ fn fields(
     own: impl Iterator<Item = FieldDescriptor>,
     known: &[Field],
     options: Options,
+    found: &mut Distortions,
 ) -> Result<Vec<Value>, DataError> {
     own.zip(known)
-        .map(|(one, known)| field(message, &one, &known.schema, options).map_err(in_field(&known.name)))
+        .map(|(one, known)| {
+            let read = found.within(&known.name, |found| field(message, &one, &known.schema, options, found));
+            read.map_err(in_field(&known.name))
+        })
         .collect()
 }
 
@@ -51,21 +68,24 @@ fn field(
     field: &FieldDescriptor,
     schema: &SchemaRef,
     options: Options,
+    found: &mut Distortions,
 ) -> Result<Value, DataError> {
     if field.supports_presence() && !message.has_field(field) {
         return Ok(Value::Null);
     }
 
     match (&*message.get_field(field), &schema.kind, field.kind()) {
-        (Proto::List(items), Kind::Array(of), _) => {
-            items.iter().map(|one| item(one, field, of, options)).collect::<Result<_, _>>().map(Value::Array)
-        }
+        (Proto::List(items), Kind::Array(of), _) => items
+            .iter()
+            .map(|one| item(one, field, of, options, found))
+            .collect::<Result<_, _>>()
+            .map(Value::Array),
         (Proto::List(entries), Kind::Map(keys, values), Type::Message(of)) => {
-            let part = |entry: &Proto, name: &str, schema| match entry
+            let mut part = |entry: &Proto, name: &str, schema| match entry
                 .as_message()
                 .zip(of.get_field_by_name(name))
             {
-                Some((entry, part)) => self::field(entry, &part, schema, options),
+                Some((entry, part)) => self::field(entry, &part, schema, options, found),
                 None => fitting(None),
             };
             let entries =
@@ -76,17 +96,27 @@ fn field(
             let inner = of.map_entry_value_field();
             // The library's order differs from run to run.
             let entries = BTreeMap::from_iter(entries).into_iter().map(|(key, one)| {
-                Ok((item(&key.clone().into(), field, keys, options)?, item(one, &inner, values, options)?))
+                Ok((
+                    item(&key.clone().into(), field, keys, options, found)?,
+                    item(one, &inner, values, options, found)?,
+                ))
             });
             entries.collect::<Result<_, _>>().map(Value::Map)
         }
-        (one, ..) => item(one, field, schema, options),
+        (one, ..) => item(one, field, schema, options, found),
     }
 }
 
-fn item(one: &Proto, of: &FieldDescriptor, schema: &SchemaRef, options: Options) -> Result<Value, DataError> {
+fn item(
+    one: &Proto,
+    of: &FieldDescriptor,
+    schema: &SchemaRef,
+    options: Options,
+    found: &mut Distortions,
+) -> Result<Value, DataError> {
+    found.add_if(matches!(one, Proto::U64(number) if number.cast_signed() < 0), Distortion::Overflow);
     match one {
-        Proto::Message(inner) => message(inner, schema, options),
+        Proto::Message(inner) => message(inner, schema, options, found),
         _ => fitting(scalar(one, of, schema, options)),
     }
 }
@@ -113,7 +143,12 @@ fn scalar(one: &Proto, of: &FieldDescriptor, schema: &SchemaRef, options: Option
     })
 }
 
-fn logical(kind: Logical, message: &DynamicMessage, options: Options) -> Option<Value> {
+fn logical(
+    kind: Logical,
+    message: &DynamicMessage,
+    options: Options,
+    found: &mut Distortions,
+) -> Option<Value> {
     let int = |number: u32| message.get_field_by_number(number)?.as_i32();
     Some(match kind {
         Logical::Decimal { .. } => match &message.get_field_by_number(1)?.as_bytes()?[..] {
@@ -126,10 +161,12 @@ fn logical(kind: Logical, message: &DynamicMessage, options: Options) -> Option<
             Value::Date(days?.try_into().ok()?)
         }
         Logical::Time => {
+            found.add_if(int(4)? % 1_000_000 != 0, Distortion::SubMillisecond);
             let seconds = (i64::from(int(1)?) * 60 + i64::from(int(2)?)) * 60 + i64::from(int(3)?);
             Value::Time((seconds * 1000 + i64::from(int(4)? / 1_000_000)).try_into().ok()?)
         }
         Logical::Timestamp => {
+            found.add_if(int(2)? % 1_000_000 != 0, Distortion::SubMillisecond);
             let millis = message.get_field_by_number(1)?.as_i64()?.checked_mul(1000)?;
             Value::Timestamp(millis.checked_add((int(2)? / 1_000_000).into())?)
         }

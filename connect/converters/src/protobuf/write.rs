@@ -1,20 +1,19 @@
 //! From a value to a message. Fields are matched by name, so the value may have another schema.
 
-use super::{DATE, DECIMAL, Nulls, TIME, TIMESTAMP, oneofs, wrapped};
-use crate::{bad, fit, in_field, options::Options};
-use klamm_connect_core::{DataError, Value, java};
+use super::{DATE, DECIMAL, TIME, TIMESTAMP, oneofs, wrapped};
+use crate::{bad, fit, in_field, names, options::Options};
+use klamm_connect_core::{DataError, Distortion, Distortions, Value, java};
 use prost_reflect::{DynamicMessage, FieldDescriptor, Kind, MessageDescriptor, Value as Proto};
 
 fn fitting<T>(value: Option<T>) -> Result<T, DataError> {
     value.map_or_else(|| bad("it does not fit its Protobuf type"), Ok)
 }
 
-/// Adds to `nulls` each field whose null a reader cannot tell from 0 or an empty value.
 pub fn message(
     descriptor: MessageDescriptor,
     value: &Value,
     options: Options,
-    nulls: &mut Nulls,
+    distortions: &mut Distortions,
 ) -> Result<DynamicMessage, DataError> {
     let mut message = DynamicMessage::new(descriptor.clone());
     if let Some(parts) = logical(descriptor.full_name(), value, options) {
@@ -31,6 +30,16 @@ pub fn message(
     fit::all_members(value, options, |name| {
         descriptor.get_field_by_name(name).is_some() || unions.iter().any(|union| union.2 == name)
     })?;
+    if let Value::Struct(members) = value {
+        for (field, _) in members.iter().filter(|(_, member)| !member.is_null()) {
+            let is_declared = descriptor.get_field_by_name(&field.name).is_some()
+                || unions.iter().any(|union| union.2 == field.name)
+                || descriptor.fields().any(|one| names::becomes(&field.name, one.name()));
+            if !is_declared {
+                distortions.add(Distortion::UndeclaredField, &field.name);
+            }
+        }
+    }
     for (oneof, members, _) in &unions {
         fit::all_members(members, options, |name| oneof.fields().any(|one| one.name() == name))?;
     }
@@ -50,13 +59,18 @@ pub fn message(
             }
             Some(found) => fitting(
                 message
-                    .try_set_field(&one, field(&one, found, options, nulls).map_err(in_field(one.name()))?)
+                    .try_set_field(
+                        &one,
+                        field(&one, found, options, distortions).map_err(in_field(one.name()))?,
+                    )
                     .ok(),
             )?,
             None if one.is_required() => {
                 return bad(format!("field {}: it is required, but null or absent", one.name()));
             }
-            None if found.is_some() && !one.supports_presence() => nulls.push(one),
+            None if found.is_some() && !one.supports_presence() => {
+                distortions.add(Distortion::NullAsZero, one.name())
+            }
             None => {}
         }
     }
@@ -67,20 +81,20 @@ fn field(
     field: &FieldDescriptor,
     value: &Value,
     options: Options,
-    nulls: &mut Nulls,
+    distortions: &mut Distortions,
 ) -> Result<Proto, DataError> {
     match (field.kind(), value) {
         (kind, Value::Array(items)) if field.is_list() => items
             .iter()
-            .map(|one| item(&kind, one, options, nulls))
+            .map(|one| item(&kind, one, options, distortions))
             .collect::<Result<_, _>>()
             .map(Proto::List),
         (Kind::Message(entry), Value::Map(entries)) if field.is_map() => {
             let (keys, values) = (entry.map_entry_key_field().kind(), entry.map_entry_value_field().kind());
             let pair = |(key, one): &(Value, Value)| {
                 Ok((
-                    fitting(item(&keys, key, options, nulls)?.into_map_key())?,
-                    item(&values, one, options, nulls)?,
+                    fitting(item(&keys, key, options, distortions)?.into_map_key())?,
+                    item(&values, one, options, distortions)?,
                 ))
             };
             entries.iter().map(pair).collect::<Result<_, _>>().map(Proto::Map)
@@ -88,20 +102,25 @@ fn field(
         (kind, Value::Map(entries)) if field.is_list() => {
             let named = |name: &str, value: &Value| (Value::String(name.to_owned()), value.clone());
             let entries = entries.iter().map(|(key, one)| {
-                item(&kind, &Value::Map(vec![named("key", key), named("value", one)]), options, nulls)
+                item(&kind, &Value::Map(vec![named("key", key), named("value", one)]), options, distortions)
             });
             entries.collect::<Result<_, _>>().map(Proto::List)
         }
-        (kind, _) => item(&kind, value, options, nulls),
+        (kind, _) => item(&kind, value, options, distortions),
     }
 }
 
-fn item(kind: &Kind, value: &Value, options: Options, nulls: &mut Nulls) -> Result<Proto, DataError> {
+fn item(
+    kind: &Kind,
+    value: &Value,
+    options: Options,
+    distortions: &mut Distortions,
+) -> Result<Proto, DataError> {
     let whole = fit::whole_number(value);
     fitting(match (kind, value) {
         (_, Value::Null) => return bad("Protobuf has no null in arrays and maps"),
         (Kind::Message(descriptor), _) => {
-            Some(Proto::Message(message(descriptor.clone(), value, options, nulls)?))
+            Some(Proto::Message(message(descriptor.clone(), value, options, distortions)?))
         }
         (Kind::Bool, Value::Boolean(flag)) => Some(Proto::Bool(*flag)),
         (Kind::Int32 | Kind::Sint32 | Kind::Sfixed32, _) => {

@@ -8,7 +8,7 @@ use super::{
 use crate::options::{Mapping, Options};
 use klamm_auth::registry_login;
 use klamm_connect_api::{Error, Result, Surroundings};
-use klamm_connect_core::{Data, DataError, Problem, Settings};
+use klamm_connect_core::{Data, DataError, Distortions, Problem, Settings};
 use klamm_registry_client::{self as client, Credentials, Decoder, Http, Registry};
 use klamm_registry_formats::framing::{self, Part, SchemaId};
 use std::{collections::BTreeSet, time::Duration};
@@ -140,6 +140,7 @@ impl Registered {
         has_subject: bool,
         surroundings: Surroundings<'_>,
         bytes: &[u8],
+        found: &mut Distortions,
     ) -> Result<Data> {
         let header = (surroundings.header)(part.header());
         let framed = framing::read(header.as_deref(), bytes).map_err(|_| {
@@ -164,7 +165,7 @@ impl Registered {
         if options.mapping == Mapping::Auto {
             codec.check_length(topic, &payload, surroundings.is_foreign)?;
         }
-        codec.read(&payload, options)
+        codec.read(&payload, options, found)
     }
 
     /// An unknown id is the fault of the record only in a registry that knows the topic. Another one is the wrong

@@ -2,7 +2,7 @@
 
 use crate::{avro, bad, json, json_schema, legacy::Lengths, options::Options, protobuf, refused};
 use klamm_connect_api::{Error, Result};
-use klamm_connect_core::{Data, DataError, SchemaRef};
+use klamm_connect_core::{Data, DataError, Distortions, SchemaRef};
 use klamm_registry_client::{Definition, Unreadable};
 use klamm_registry_formats::{Fault, Format, Reader, Schema};
 
@@ -55,43 +55,53 @@ impl Codec {
         self.lengths.check(self.schema.as_ref(), topic, payload, is_foreign)
     }
 
-    pub fn read(&mut self, payload: &[u8], options: Options) -> Result<Data> {
+    pub fn read(&mut self, payload: &[u8], options: Options, found: &mut Distortions) -> Result<Data> {
         self.check(payload, options)?;
         match (&mut self.types, self.schema.as_ref().map(Schema::reader)) {
-            (Types::Avro(root), Some(Reader::Avro(model))) => match avro::read(model, root, payload, options)
-            {
-                Err(error) if error.fault() == Fault::Ambiguous && !options.quirks.prefixes_decimals => {
-                    Err(Error::Fatal(format!(
-                        "{error}; set the converter's klamm.mapping=java if Confluent's serializers write this topic"
-                    )))
+            (Types::Avro(root), Some(Reader::Avro(model))) => {
+                match avro::read(model, root, payload, options, found) {
+                    Err(error) if error.fault() == Fault::Ambiguous && !options.quirks.prefixes_decimals => {
+                        Err(Error::Fatal(format!(
+                            "{error}; set the converter's klamm.mapping=java if Confluent's serializers write \
+                             this topic"
+                        )))
+                    }
+                    result => Ok(Data::new(&root.schema, result.map_err(refused)?)),
                 }
-                result => Ok(Data::new(&root.schema, result.map_err(refused)?)),
-            },
+            }
             (Types::Protobuf(schemas), Some(Reader::Protobuf(messages))) => {
-                Ok(protobuf::read(messages, schemas, payload, options)?)
+                Ok(protobuf::read(messages, schemas, payload, options, found)?)
             }
             (Types::Json(Some(schema)), _) => {
-                let value =
-                    json::read::value(Some(schema), &json::parse(payload)?, json_schema::dialect(options))?;
+                let value = json::read::value(
+                    Some(schema),
+                    &json::parse(payload)?,
+                    json_schema::dialect(options),
+                    found,
+                )?;
                 Ok(Data::new(schema, value))
             }
-            _ => Ok(Data::schemaless(json::read::schemaless(json::parse(payload)?))),
+            _ => Ok(Data::schemaless(json::read::schemaless(json::parse(payload)?, found))),
         }
     }
 
-    pub fn write(&self, data: &Data, options: Options, out: &mut Vec<u8>) -> Result<protobuf::Nulls> {
+    pub fn write(
+        &self,
+        data: &Data,
+        options: Options,
+        out: &mut Vec<u8>,
+        found: &mut Distortions,
+    ) -> Result<()> {
         let start = out.len();
-        let mut nulls = Vec::new();
         match (&self.types, self.schema.as_ref().map(Schema::reader)) {
             (Types::Avro(root), _) => root.write_record(&data.value, options, out)?,
             (_, Some(Reader::Protobuf(messages))) => {
-                out.extend(protobuf::write(messages, data, options, &mut nulls)?)
+                out.extend(protobuf::write(messages, data, options, found)?)
             }
             _ => json::write::value(data.schema.as_deref(), &data.value, json_schema::dialect(options), out)?,
         }
 
-        self.check(&out[start..], options)?;
-        Ok(nulls)
+        self.check(&out[start..], options)
     }
 
     fn check(&self, payload: &[u8], options: Options) -> Result<()> {
@@ -127,11 +137,11 @@ mod tests {
             (auto.legacy(), decimal, &[4, 2, 7], &number),
         ] {
             let mut codec = codec(Format::Avro, schema);
-            let data = codec.read(payload, options).unwrap();
+            let data = codec.read(payload, options, &mut Distortions::default()).unwrap();
             assert_eq!(data.value, *value);
 
             let mut written = vec![0];
-            codec.write(&data, options, &mut written).unwrap();
+            codec.write(&data, options, &mut written, &mut Distortions::default()).unwrap();
             assert_eq!(&written[1..], payload);
         }
     }
@@ -142,12 +152,18 @@ mod tests {
             "any":{"type":["string","number"]},"free":{"type":"object"},"id":{"type":"integer"},
             "next":{"$ref":"#"}}}"##;
         let payload = br#"{"any":"a","free":{"z":1.10,"a":[null]},"id":1,"next":{"id":2,"next":{"id":3}}}"#;
-        assert_eq!(codec(Format::Json, text).read(payload, Options::default()).unwrap().schema, None);
+        assert_eq!(
+            codec(Format::Json, text)
+                .read(payload, Options::default(), &mut Distortions::default())
+                .unwrap()
+                .schema,
+            None
+        );
 
         let options = Options { keeps_untyped_as_json: true, ..Options::default() };
         let parsed = Schema::parse(Format::Json, text, &[]).unwrap();
         let mut codec = Codec::new(&Definition::default(), Ok(parsed), options).unwrap();
-        let row = codec.read(payload, options).unwrap().value;
+        let row = codec.read(payload, options, &mut Distortions::default()).unwrap().value;
 
         let json = |text: &str| Value::String(text.to_owned());
         assert_eq!(row.field("id"), Some(&Value::Int64(1)));
@@ -161,9 +177,19 @@ mod tests {
         let mut codec = codec(Format::Avro, r#"["null",{"type":"long","logicalType":"timestamp-micros"}]"#);
         for (value, micros) in [(Value::Timestamp(-7), -7000), (Value::Int64(7), 7)] {
             let mut written = Vec::new();
-            codec.write(&Data::schemaless(value), Options::default(), &mut written).unwrap();
+            codec
+                .write(
+                    &Data::schemaless(value),
+                    Options::default(),
+                    &mut written,
+                    &mut Distortions::default(),
+                )
+                .unwrap();
 
-            assert_eq!(codec.read(&written, Options::default()).unwrap().value, Value::Int64(micros));
+            assert_eq!(
+                codec.read(&written, Options::default(), &mut Distortions::default()).unwrap().value,
+                Value::Int64(micros)
+            );
         }
     }
 
@@ -174,8 +200,31 @@ mod tests {
             let nested = "message Deposit { int64 paid_in = 1; } message Withdrawal { int64 paid_out = 1; }";
             let text = format!("syntax = 'proto3'; message Account {{ {map} {nested} }}");
             let mut codec = codec(Format::Protobuf, &text);
-            let data = codec.read(&[4, 0, 2, 8, 5], Options::default()).unwrap();
+            let data = codec.read(&[4, 0, 2, 8, 5], Options::default(), &mut Distortions::default()).unwrap();
             assert_eq!(&*data.schema.unwrap().fields()[0].name, field);
+        }
+    }
+
+    #[test]
+    fn a_value_that_is_read_as_another_is_named() {
+        let proto = "syntax = 'proto3'; import 'google/protobuf/timestamp.proto'; \
+                     message Row { google.protobuf.Timestamp at = 1; }";
+        let open = r#"{"type":"object","properties":{"id":{"type":"number"}}}"#;
+
+        for (format, schema, payload, expected) in [
+            (Format::Protobuf, proto, &[0, 10, 2, 16, 1][..], "sub-millisecond at"),
+            (Format::Protobuf, proto, &[0, 10, 2, 8, 1], ""),
+            (Format::Json, open, br#"{"id":1.10,"coupon":"A","none":null}"#, "undeclared-field coupon"),
+            (Format::Json, open, br#"{"id":9007199254740993}"#, "inexact-float id"),
+            (Format::Avro, r#""string""#, &[2, 0xff], "replaced-character "),
+            (Format::Avro, r#""string""#, &[6, 0xef, 0xbf, 0xbd], ""),
+        ] {
+            let mut found = Distortions::default();
+            codec(format, schema).read(payload, Options::default(), &mut found).unwrap();
+
+            let named: Vec<_> =
+                found.0.iter().map(|(one, field)| format!("{} {field}", one.cause())).collect();
+            assert_eq!(named.join(", "), expected);
         }
     }
 }

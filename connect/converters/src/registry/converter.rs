@@ -13,11 +13,11 @@
 use super::settings::{self, REGISTERS, Selection, Source, Strategy};
 use super::{Registered, client::classify};
 use crate::options::{Mapping, Options};
-use crate::{avro, bad, json_schema, legacy, protobuf};
+use crate::{avro, bad, fit, json_schema, legacy, protobuf};
 use async_trait::async_trait;
 use bytes::Bytes;
-use klamm_connect_api::{Converter, Error, Misfit, Remarks, Result, Surroundings};
-use klamm_connect_core::{Data, DataError, Logical, Problem, SchemaRef, Settings};
+use klamm_connect_api::{Converter, Error, Result, Surroundings};
+use klamm_connect_core::{Data, DataError, Distortion, Distortions, Logical, Problem, SchemaRef, Settings};
 use klamm_registry_client::{Definition, LATEST};
 use klamm_registry_formats::framing::{self, Part, SchemaId};
 use klamm_registry_formats::{Format, Schema};
@@ -25,12 +25,6 @@ use std::{collections::HashMap, time::Instant};
 
 /// The choices are forgotten when there are so many.
 const CHOICES_MAX: usize = 1000;
-
-const NULL_AS_ZERO: Misfit = Misfit {
-    cause: "null-as-zero",
-    remedy: "Protobuf readers get 0 or an empty value instead of null. Set \
-             value.converter.optional.for.nullables=true to keep null, or to false to accept this.",
-};
 
 pub struct RegistryConverter {
     format: Format,
@@ -42,7 +36,7 @@ pub struct RegistryConverter {
     choice_count: usize,
     emptied: Instant,
     reports_nulls: bool,
-    remarks: Remarks,
+    distortions: Distortions,
 }
 
 #[derive(Clone, Copy)]
@@ -81,7 +75,7 @@ impl RegistryConverter {
             choice_count: 0,
             emptied: Instant::now(),
             reports_nulls: !settings::has_chosen_nulls(settings),
-            remarks: Remarks::default(),
+            distortions: Distortions::default(),
         })
     }
 
@@ -265,11 +259,13 @@ impl RegistryConverter {
 
 #[async_trait]
 impl Converter for RegistryConverter {
-    fn report_to(&mut self, remarks: &Remarks) {
-        self.remarks = remarks.clone();
+    fn take_distortions(&mut self) -> Distortions {
+        self.distortions.0.retain(|(one, _)| self.reports_nulls || *one != Distortion::NullAsZero);
+        std::mem::take(&mut self.distortions)
     }
 
     async fn encode(&mut self, topic: &str, data: &Data) -> Result<Option<Bytes>> {
+        self.distortions.0.clear();
         if data.value.is_null() {
             return Ok(None);
         }
@@ -289,10 +285,12 @@ impl Converter for RegistryConverter {
         }
 
         let mut out = framing::write(id, &[]);
-        let nulls = codec.write(data, written, &mut out)?;
+        codec.write(data, written, &mut out, &mut self.distortions)?;
 
-        for field in nulls.iter().filter(|_| self.reports_nulls) {
-            self.remarks.count_misfits(NULL_AS_ZERO, &format!("{topic}.{}", field.name()), 1);
+        if let (Format::Avro, Source::Latest | Source::Id(_)) = (self.format, &self.selection.source)
+            && let Some(registered) = codec.root()
+        {
+            fit::find_undeclared(&data.value, &registered, &mut self.distortions);
         }
         Ok(Some(out.into()))
     }
@@ -307,9 +305,10 @@ impl Converter for RegistryConverter {
         bytes: Option<&Bytes>,
         surroundings: Surroundings<'_>,
     ) -> Result<Data> {
+        self.distortions.0.clear();
         let Some(bytes) = bytes else { return Ok(Data::default()) };
         let has_subject = matches!(self.selection.strategy, Strategy::Topic);
-        self.client.read(topic, self.part, has_subject, surroundings, bytes).await
+        self.client.read(topic, self.part, has_subject, surroundings, bytes, &mut self.distortions).await
     }
 
     async fn registered(&mut self, topic: &str) -> Result<Vec<SchemaRef>> {

@@ -10,10 +10,12 @@ use crate::{
 };
 use bytes::Bytes;
 use klamm_connect_api::{
-    Converter, Error, Origin, Remarks, Result, SinkRecord, Surroundings, TopicSchemas, async_trait,
+    Converter, Error, Misfit, Origin, Remarks, Result, SinkRecord, Surroundings, TopicSchemas, async_trait,
 };
 use klamm_connect_converters::{HeaderConverter, converter};
-use klamm_connect_core::{Header, Problem, Record, SchemaRef, Settings, evolution::LogPosition};
+use klamm_connect_core::{
+    Distortion, Header, Problem, Record, SchemaRef, Settings, common, evolution::LogPosition,
+};
 use klamm_connect_transforms::{Chain, Dropped};
 use std::sync::Arc;
 
@@ -46,6 +48,7 @@ pub struct Pipeline {
     chain: Chain,
     retries: Policy,
     remarks: Remarks,
+    accepted: Vec<Distortion>,
 }
 
 /// As in Kafka, a connector that names a converter gets none of the worker's settings for it.
@@ -110,6 +113,7 @@ macro_rules! converted {
 impl Pipeline {
     pub fn new(worker: &Settings, connector: &Settings, takes_bytes: bool) -> Result<Self, Vec<Problem>> {
         let both = [worker, connector];
+        let accepted = connector.list(&common::ACCEPTED_CHANGES);
         let key =
             build("key.converter", both, takes_bytes, |class, settings| converter(class, settings, true));
         let value =
@@ -127,6 +131,7 @@ impl Pipeline {
                 chain,
                 retries: Policy::of_converters(connector),
                 remarks: Remarks::default(),
+                accepted: Distortion::ALL.into_iter().filter(|one| accepted.contains(&one.cause())).collect(),
             }),
             (key, value, headers, chain) => Err([key.err(), value.err(), headers.err(), chain.err()]
                 .into_iter()
@@ -136,10 +141,20 @@ impl Pipeline {
         }
     }
 
-    /// Keys are left out, because each remedy would change their bytes.
     pub fn report_to(&mut self, remarks: &Remarks) {
-        self.value.0.report_to(remarks);
         self.remarks = remarks.clone();
+    }
+
+    /// Follows a record that has passed. The key converter is left out: each remedy would change the bytes of a
+    /// source's keys, and many sinks ignore theirs.
+    fn count_distortions(&mut self, topic: &str) {
+        let all = self.value.0.take_distortions().0.into_iter().chain(self.chain.take_distortions().0);
+
+        for (distortion, path) in all.filter(|(one, _)| !self.accepted.contains(one)) {
+            let misfit = Misfit { cause: distortion.cause(), remedy: distortion.remedy() };
+            let field = if path.is_empty() { topic.to_owned() } else { format!("{topic}.{path}") };
+            self.remarks.count_misfits(misfit, &field, 1);
+        }
     }
 
     pub fn has_dropped_truncate(&self) -> bool {
@@ -183,6 +198,7 @@ impl Pipeline {
             ValueConverter,
             self.value
         );
+        self.count_distortions(&topic);
         Ok(Outcome::Passed(Encoded { topic, partition, timestamp, key, value, headers }))
     }
 
@@ -215,7 +231,10 @@ impl Pipeline {
         let record = Record { topic: topic.clone(), partition, timestamp, key, value, headers };
 
         Ok(match self.transform(record, Some(raw.offset.0)) {
-            Outcome::Passed(record) => Outcome::Passed(SinkRecord { record, origin }),
+            Outcome::Passed(record) => {
+                self.count_distortions(topic);
+                Outcome::Passed(SinkRecord { record, origin })
+            }
             Outcome::Filtered => Outcome::Filtered,
             Outcome::Bad(fault) => Outcome::Bad(fault),
         })
