@@ -46,6 +46,7 @@ def lose_and_restore(tmp_path, sinks, scope):
     else:
         cluster.kill()
         settings = {"klamm.restore.url": tmp_path / "backup", "klamm.restore.time": time}
+        settings["klamm.bucket.url"] = tmp_path / "next-backup"
         cluster = Cluster(tmp_path / "restored", settings=settings).start()
 
     produce(cluster, NEW)

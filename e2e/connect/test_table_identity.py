@@ -127,6 +127,7 @@ def test_a_restored_cluster_goes_on_and_its_source_can_take_the_table_back(tmp_p
     sinks = [sink("orders", tmp_path / name, name) for name in READERS]
     first = Worker(tmp_path / "first", source, sinks).start()
     settings = {"klamm.restore.url": tmp_path / "backup", "klamm.restore.time": backed_up(tmp_path)}
+    settings["klamm.bucket.url"] = tmp_path / "next-backup"
     backed_up(tmp_path)
     produce(source, "orders", range(10, 20))
     for connector in sinks:
@@ -172,6 +173,7 @@ def test_a_restored_table_keeps_the_keys_whose_records_have_expired(tmp_path):
     deleted.result()
 
     settings = {"klamm.restore.url": tmp_path / "backup", "klamm.restore.time": backed_up(tmp_path)}
+    settings["klamm.bucket.url"] = tmp_path / "next-backup"
     backed_up(tmp_path)
     produce(source, "users", [1, 2, 4], step=1)
     for connector in old:

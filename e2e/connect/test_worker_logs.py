@@ -119,7 +119,8 @@ def test_sinks_continue_at_the_end_of_a_backup(tmp_path):
     worker.stop()
     cluster.kill()
 
-    restored = Cluster(tmp_path / "second", settings={"klamm.restore.url": tmp_path / "copy"}).start()
+    settings = {"klamm.restore.url": tmp_path / "copy", "klamm.bucket.url": tmp_path / "next-backup"}
+    restored = Cluster(tmp_path / "second", settings=settings).start()
     eventually("the topic is back", lambda: "lines" in restored.admin().list_topics().topics)
     restored.produce("lines", values("new", 40))
     check_fork(tmp_path, start(tmp_path, restored), values("kept", 20) + values("lost", 30) + values("new", 40))

@@ -11,8 +11,8 @@ use crate::{
 use klamm_connect_api::{Error, Result, panics};
 use klamm_connect_state::{Job, Spec, State};
 use parking_lot::Mutex;
-use std::sync::Arc;
-use tokio::time::sleep;
+use std::{collections::BTreeSet, sync::Arc};
+use tokio::{sync::watch, time::sleep};
 use tokio_util::sync::CancellationToken;
 use tracing::Instrument;
 
@@ -25,6 +25,7 @@ pub struct Run {
     pub job: Job,
     pub spec: Spec,
     pub stop: CancellationToken,
+    pub written_topics: watch::Sender<BTreeSet<Arc<str>>>,
     pub progress: Mutex<Progress>,
     pub ledger: Arc<Mutex<Ledger>>,
 }
@@ -33,7 +34,15 @@ pub struct Run {
 pub async fn run(worker: Arc<Worker>, job: Job, spec: Spec, stop: CancellationToken) -> Job {
     let span = tracing::error_span!("job", connector = job.connector, task = job.task);
     let restarts = worker.configs.read().restarts(&job);
-    let run = Run { worker, job, spec, stop, progress: Mutex::default(), ledger: Arc::default() };
+    let run = Run {
+        worker,
+        job,
+        spec,
+        stop,
+        written_topics: watch::Sender::default(),
+        progress: Mutex::default(),
+        ledger: Arc::default(),
+    };
     tokio::select! {
         biased;
         () = run.supervised().instrument(span) => {}

@@ -78,6 +78,7 @@ async fn open(worker: &Worker, connectors: &[NewConnector]) -> Result<()> {
         None => connectors.iter().map(|connector| connector.name.clone()).collect(),
     };
     worker.offsets.stamp(existing).await?;
+    worker.learn_of_restore().await?;
 
     for NewConnector { name, config, target } in connectors {
         let is_new = !worker.configs.read().connectors().contains_key(name);

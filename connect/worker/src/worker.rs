@@ -8,7 +8,7 @@ use crate::{
     settings::{CONFIG_STORAGE, OFFSET_FILE, OFFSET_STORAGE, STATUS_STORAGE, WorkerSettings, clients},
     status::Reports,
     store::{ConnectorOffsets, InternalTopic, OffsetStore, Store},
-    task::{Clients, ConverterSchemas, KafkaClients},
+    task::{Clients, ClusterOrigin, ConverterSchemas, KafkaClients},
 };
 use klamm_connect_api::{Context, Direction, Error, MemoryBudget, Notes, Plugin, Remarks, Result};
 use klamm_connect_core::{Problem, Properties, Settings, common, misspelled_class, nearest, resolve_class};
@@ -65,6 +65,7 @@ pub struct Worker {
     pub clients: Box<dyn Clients>,
     pub entropy: Arc<dyn Entropy>,
     pub cluster_id: OnceLock<String>,
+    pub origin: OnceLock<ClusterOrigin>,
     pub configs: Store<Configs>,
     pub statuses: Store<Statuses>,
     pub offsets: Arc<OffsetStore>,
@@ -110,6 +111,7 @@ impl Worker {
             clients: Box::new(KafkaClients),
             entropy: klamm_world::real::world().entropy,
             cluster_id: OnceLock::new(),
+            origin: OnceLock::new(),
             reports: watch::Sender::default(),
             metrics: Metrics::default(),
             memory: MemoryBudget::new(settings.memory_bytes()),

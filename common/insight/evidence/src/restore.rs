@@ -18,6 +18,9 @@ pub struct Restore {
     pub revived: Vec<String>,
     /// Of the partitions that this broker leads. All 0 without a running restore.
     pub copy: CopyProgress,
+    /// The restored cluster has no bucket of its own.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_drill: bool,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -117,6 +117,7 @@ pub async fn reset(worker: &Worker, name: &str) -> Answer {
 
         // The source reads everything again, and finds what still holds.
         forget_damage(worker, name).await?;
+        worker.forget_logs(name).await?;
     }
     done("reset")
 }

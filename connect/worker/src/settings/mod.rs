@@ -72,6 +72,7 @@ const KEYS: &[Key] = &[
     GROUP,
     OFFSET_FILE,
     OFFSET_COPY,
+    klamm_connect_core::common::RUNS_IN_DRILL,
     CONNECTORS_COPY,
     ALLOWED_HOSTS,
     AUTHENTICATION,

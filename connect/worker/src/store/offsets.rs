@@ -20,6 +20,7 @@ pub struct OffsetStore {
     /// (docs/internals/mappings.md).
     pub(super) earlier: Vec<String>,
     pub(super) is_new: OnceLock<bool>,
+    has_read_file: OnceLock<bool>,
 }
 
 impl OffsetStore {
@@ -28,7 +29,13 @@ impl OffsetStore {
         let listed = file.and_then(|file| fs::read(format!("{file}.earlier")).ok()).unwrap_or_default();
         let earlier = serde_json::from_slice(&listed).unwrap_or_default();
 
-        Self { file: path.map(Mutex::new), table: Store::new(topic), earlier, is_new: OnceLock::new() }
+        Self {
+            file: path.map(Mutex::new),
+            table: Store::new(topic),
+            earlier,
+            is_new: OnceLock::new(),
+            has_read_file: OnceLock::new(),
+        }
     }
 
     /// Stands in for the task that a group of 309b13e5 would have stored.
@@ -54,7 +61,13 @@ impl OffsetStore {
             return Ok(());
         };
         let entries = load(&path).map_err(|error| Error::Fatal(format!("{}: {error}", path.display())))?;
+        self.has_read_file.get_or_init(|| !entries.is_empty());
         self.table.write(&entries).await
+    }
+
+    /// False if all offsets come from a topic of the cluster.
+    pub fn has_read_file(&self) -> bool {
+        self.has_read_file.get() == Some(&true)
     }
 
     /// `None` removes the offset of a partition.

@@ -1,6 +1,6 @@
-//! Reads the lineages of a sink's topics, and turns them into the logs that its task gets (docs/internals/bucket.md).
+//! Reads the lineages of topics, and turns them into the logs that a sink's task gets (docs/internals/bucket.md).
 
-use super::clients::{Topic, Topics};
+use super::clients::{Leader, Topic, Topics};
 use crate::settings::clients::error;
 use klamm_connect_api::{Error, Log, LogId, Result};
 use klamm_private::Lineages;
@@ -10,10 +10,32 @@ use std::sync::Arc;
 
 const TOPICS_PER_REQUEST: usize = 1000;
 
+/// `known` is the result of the last call.
+pub async fn describe(
+    cluster: &Cluster,
+    cluster_id: &str,
+    found: Vec<klamm_sdk::Topic>,
+    known: &Topics,
+) -> Result<Topics> {
+    let mut topics = Topics::new();
+    for topic in found {
+        let log =
+            Arc::new(LogId { cluster: cluster_id.to_owned(), topic: topic.id.to_string(), generation: None });
+        let partitions = topic.partitions.iter();
+        let leaders =
+            partitions.map(|one| Leader { epoch: one.leader_epoch, is_online: one.leader.is_some() });
+        topics
+            .insert((&topic.name).into(), Topic { log, lineage: Arc::default(), leaders: leaders.collect() });
+    }
+
+    complete(cluster, &mut topics, known).await?;
+    Ok(topics)
+}
+
 /// Adds the lineage and the generation to each topic. Apache Kafka and earlier versions have neither.
 ///
 /// A restore changes the ids or the leader epochs, so a topic that is as in `known` needs no request.
-pub async fn complete(cluster: &Cluster, topics: &mut Topics, known: &Topics) -> Result<()> {
+async fn complete(cluster: &Cluster, topics: &mut Topics, known: &Topics) -> Result<()> {
     let mut names = Vec::new();
     for (name, topic) in topics.iter_mut() {
         let epoch = |topic: &Topic| topic.leaders.first().map(|leader| leader.epoch);

@@ -2,7 +2,7 @@
 
 use super::{
     Subscription,
-    clients::{Bookmarks, Chunk, Input, Leader, Reading, Topic, Topics},
+    clients::{Bookmarks, Chunk, Input, Reading, Topics},
 };
 use crate::{
     heartbeat::{Heartbeat, Standing},
@@ -53,24 +53,27 @@ fn partition((topic, index): &PartitionKey) -> TopicPartition {
 
 fn encode(Bookmark { log, offset, leader_epoch }: &Bookmark, note: Option<&str>) -> Commit {
     let note = note.map(|word| format!("{word} ")).unwrap_or_default();
+    let generation =
+        log.generation.filter(|time| *time != 0).map(|time| format!("@{time} ")).unwrap_or_default();
 
     Commit {
         offset: Offset(*offset),
         leader_epoch: leader_epoch.map_or(LeaderEpoch::NONE, LeaderEpoch),
-        metadata: format!("{note}{COMMIT_MARK}{}:{}", log.topic, log.cluster).into(),
+        metadata: format!("{note}{generation}{COMMIT_MARK}{}:{}", log.topic, log.cluster).into(),
     }
 }
 
 /// Of another program's commit only the offset counts. That includes a mirror, which translates the offset to another
 /// cluster's topic and copies the metadata.
 ///
-/// A commit needs no generation: it is restored with its topic, and then is not after the fork.
+/// Only a generation after a restore is stored. Without one, the leader epoch shows a restore that kept both ids.
 fn decode(commit: &Commit, present: &LogId) -> Bookmark {
     let offset = commit.offset.0;
+    let generation = commit.metadata.split(' ').find_map(|word| word.strip_prefix('@')?.parse().ok());
 
     match commit.metadata.split_once(COMMIT_MARK).and_then(|(_, ids)| ids.split_once(':')) {
         Some((topic, cluster)) if topic == present.topic || cluster == present.cluster => Bookmark {
-            log: Arc::new(LogId { cluster: cluster.to_owned(), topic: topic.to_owned(), generation: None }),
+            log: Arc::new(LogId { cluster: cluster.to_owned(), topic: topic.to_owned(), generation }),
             offset,
             leader_epoch: Some(commit.leader_epoch.0).filter(|epoch| *epoch >= 0),
         },
@@ -131,25 +134,14 @@ impl Input for Member {
         let metadata = self.cluster.metadata(self.subscription.names()).await.map_err(error)?;
         let cluster = metadata.cluster_id.unwrap_or_default();
 
-        let mut topics = Topics::new();
+        let mut subscribed = Vec::new();
         for topic in metadata.topics {
             if self.subscription.includes(&topic.name, topic.internal && self.settings.excludes_internal)? {
-                let log = Arc::new(LogId {
-                    cluster: cluster.to_string(),
-                    topic: topic.id.to_string(),
-                    generation: None,
-                });
-                let partitions = topic.partitions.iter();
-                let leaders =
-                    partitions.map(|one| Leader { epoch: one.leader_epoch, is_online: one.leader.is_some() });
-                topics.insert(
-                    (&topic.name).into(),
-                    Topic { log, lineage: Arc::default(), leaders: leaders.collect() },
-                );
+                subscribed.push(topic);
             }
         }
 
-        super::lineage::complete(&self.cluster, &mut topics, &self.topics).await?;
+        let topics = super::lineage::describe(&self.cluster, &cluster, subscribed, &self.topics).await?;
         self.topics.clone_from(&topics);
         Ok(topics)
     }

@@ -9,6 +9,7 @@ mod nulls;
 mod output;
 mod pipeline;
 mod positions;
+mod restores;
 mod sink;
 mod source;
 mod topics;
@@ -16,6 +17,7 @@ mod topics;
 pub use clients::{Clients, KafkaClients};
 pub use pipeline::ConverterSchemas;
 use pipeline::Pipeline;
+pub use restores::ClusterOrigin;
 pub use topics::{Subscription, TopicRules};
 #[cfg(test)]
 pub use {
@@ -44,6 +46,8 @@ pub async fn run(run: &Run) -> Result<()> {
     run.ledger.lock().hide_secrets_of(&resolved.settings);
     run.worker.metrics.of(&run.job).lock().ledger = run.ledger.clone();
 
+    run.worker.check_drill(&resolved.settings)?;
+
     let about = resolved.plugin.about();
     run.worker.metrics.of(&run.job).lock().direction = Some(about.direction);
     let mut pipeline = Pipeline::new(&run.worker.settings.values, &resolved.settings, about.takes_bytes)?;
@@ -62,7 +66,11 @@ pub async fn run(run: &Run) -> Result<()> {
     run.report(State::Running);
     klamm_world::real::panics::test_point(&format!("task of {}", run.job.connector));
     match task {
-        Task::Source(task) => source::run(run, &resolved, task, pipeline).await,
+        Task::Source(task) => tokio::select! {
+            biased;
+            outcome = source::run(run, &resolved, task, pipeline) => outcome,
+            outcome = restores::watch_logs(run, &resolved) => outcome,
+        },
         Task::Sink(task) => sink::run(run, &resolved, task, pipeline).await,
     }
 }

@@ -70,6 +70,7 @@ impl KafkaOutput {
         }
         let text = Str::from(&**name);
         let handle = retry!(run, BROKERS, self.producer.topic(&text).map_err(topic_error))?;
+        run.written_topics.send_if_modified(|topics| topics.insert(name.clone()));
         self.current = Some((name.clone(), handle));
         Ok(handle)
     }

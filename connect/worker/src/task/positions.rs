@@ -101,11 +101,13 @@ pub struct Trail {
     /// Each leader epoch, after its first offset.
     epochs: Vec<(i64, i32)>,
     next: i64,
+    /// Another task has had the partition since.
+    pub is_handed_over: bool,
 }
 
 impl Trail {
     pub fn new(start: Bookmark) -> Self {
-        Self { next: start.offset, epochs: Vec::new(), start }
+        Self { next: start.offset, epochs: Vec::new(), start, is_handed_over: false }
     }
 
     pub fn extend(&mut self, epochs: &[(i64, i32)], next: i64) {

@@ -92,6 +92,7 @@ impl Sink<'_> {
         let partitions: Vec<_> = logs.keys().cloned().collect();
         if !partitions.is_empty() {
             let stored = retry!(run, CONNECTOR, self.task.open(&logs))?;
+            self.consumer.deletes_rows = self.task.deletes_rows();
             let (told, reading) = self.consumer.find_starts(&stored).await?;
             retry!(run, CONNECTOR, self.task.resume(&told))?;
             self.consumed = self.consumer.seek(&reading).await?;

@@ -6,7 +6,9 @@
 //!    asks where the old epoch ends.
 //! 4. If the topic's id or the history has changed, it reads no more and joins again, which leads to step 1.
 
+mod forks;
 mod starts;
+mod tombstones;
 
 use super::{
     Subscription,
@@ -25,6 +27,7 @@ use crate::{
 use futures::FutureExt;
 use klamm_connect_api::{Bookmark, Error, LogId, Logs, Offsets, Origin, Result, Starts, TopicPartition};
 use klamm_records::Record;
+use klamm_sdk::Cluster;
 use klamm_types::{Backoff, PartitionIndex};
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -57,7 +60,11 @@ pub struct Batch {
 pub struct Consumer<'a> {
     run: &'a Run,
     input: Box<dyn Input>,
+    cluster: Cluster,
     settings: ConsumerSettings,
+    /// See [`klamm_connect_api::SinkTask::deletes_rows`].
+    pub deletes_rows: bool,
+    tombstones: tombstones::TombstoneWatches,
     subscription: Subscription,
     /// As they were at the last join, with the leaders that were last checked.
     topics: Topics,
@@ -88,10 +95,11 @@ fn find<'a>(topics: &'a Topics, (name, index): &TopicPartition) -> Option<(&'a A
     Some((&topic.log, *topic.leaders.get(*index as usize)?))
 }
 
-/// The group does not store the generation.
+/// The group does not store the generation 0.
 fn is_same_commit(one: &Bookmark, other: &Bookmark) -> bool {
     (one.offset, one.leader_epoch) == (other.offset, other.leader_epoch)
         && (&one.log.cluster, &one.log.topic) == (&other.log.cluster, &other.log.topic)
+        && one.log.generation.unwrap_or(0) == other.log.generation.unwrap_or(0)
 }
 
 /// An assignment depends only on these.
@@ -107,6 +115,9 @@ impl<'a> Consumer<'a> {
             settings: ConsumerSettings::of(
                 &run.worker.client_settings(&resolved.settings, clients::CONSUMER),
             ),
+            cluster: resolved.context.cluster.clone(),
+            deletes_rows: false,
+            tombstones: BTreeMap::new(),
             subscription: Subscription::of(&resolved.settings)?,
             topics: Topics::new(),
             looked_up_at: Instant::now(),
@@ -142,6 +153,10 @@ impl<'a> Consumer<'a> {
 
         // The group's leader can know newer partitions. The next look-up shows them, and leads to another join.
         self.committed.retain(|partition, _| find(&self.topics, partition).is_some());
+        for (partition, trail) in &mut self.trails {
+            trail.is_handed_over |=
+                !self.committed.contains_key(partition) && find(&self.topics, partition).is_some();
+        }
         Ok(self.committed.keys().map(|one| (one.clone(), self.topics[&one.0].log_of(one.1))).collect())
     }
 
@@ -233,10 +248,15 @@ impl<'a> Consumer<'a> {
 
                 let lineage = &self.topics[&partition.0].lineage;
                 let generation = lineage.generation_at(PartitionIndex(partition.1), record.offset);
+                let is_foreign = rest.is_foreign(offset);
+                self.pass(&partition, offset, offset + 1);
+
                 let origin = Origin { partition, offset, log, leader_epoch, generation, logged: None };
-                batch.records.push(Received { origin, record, is_foreign: rest.is_foreign(offset) });
+                batch.records.push(Received { origin, record, is_foreign });
             } else {
-                batch.reached.insert(partition, rest.next);
+                let next = rest.next;
+                self.pass(&partition, next, next);
+                batch.reached.insert(partition, next);
                 self.rest = None;
             }
         }
@@ -296,6 +316,8 @@ impl<'a> Consumer<'a> {
 
     /// A commit that fails because of an outage or a rebalance only makes the next owner repeat records.
     pub async fn commit(&mut self, offsets: &Offsets) -> Result<()> {
+        self.note_progress(offsets).await;
+
         let mut bookmarks: Bookmarks =
             offsets.iter().map(|(one, offset)| (one.clone(), self.trails[one].bookmark(*offset))).collect();
         bookmarks.retain(|partition, bookmark| {

@@ -49,6 +49,14 @@ impl Consumer<'_> {
             }
             told.insert(partition, own);
         }
+
+        // The task and the group forget the fork when they store their new positions.
+        for (partition, start) in &told {
+            self.report_fork(partition, start, stored.contains_key(partition));
+        }
+        let remarks = self.run.remarks();
+        retry!(self.run, BROKERS, remarks.save_news())?;
+        retry!(self.run, BROKERS, self.watch_tombstones(&reading))?;
         Ok((told, reading))
     }
 
