@@ -12,8 +12,10 @@ CACHE = Path(os.environ.get("KLAMM_CACHE") or Path.home() / ".cache/klamm")
 CONDA = {
     "seaweedfs": ["seaweedfs=4.18"],
     "mysql": ["mysql-server=9.6"],
+    "mysql-8.0": ["mysql-server=8.0.33"],
     "postgresql": ["postgresql=18.6"],
     "opensearch": ["opensearch=3.5"],
+    "python-3.11": ["python=3.11"],
     "prometheus": ["prometheus=2.34.0"],
 }
 ELASTICSEARCH = "8.19.0"
@@ -50,12 +52,12 @@ def conda(name):
     return once(name, CONDA[name], lambda folder: fetch(*create, folder, *CONDA[name]))
 
 
-def venv(name):
+def venv(name, python=sys.executable):
     """Installs exactly the packages of NAME.txt, and fails if one of them needs another."""
     packages = Path(__file__).with_name(f"{name}.txt")
 
     def make(folder):
-        subprocess.run([sys.executable, "-m", "venv", folder], check=True)
+        subprocess.run([python, "-m", "venv", folder], check=True)
         fetch(folder / "bin/python", "-m", "pip", "install", "-q", "--no-compile", "--no-deps", "-r", packages)
         subprocess.run([folder / "bin/python", "-m", "pip", "check"], check=True)
 

@@ -29,7 +29,7 @@ def ports(count):
     return [int(port) for port in launcher("ports", count).split()]
 
 
-def eventually(what, condition, seconds=120):
+def eventually(what, condition, seconds=120, pause=0.1):
     """Returns the first true result. A failed assertion or connection counts as false. The limit only ends a hang."""
     deadline = time.monotonic() + seconds
     while True:
@@ -40,7 +40,7 @@ def eventually(what, condition, seconds=120):
             # pytest explains a bare assertion only in the file of a test.
             last = str(error) or traceback.extract_tb(error.__traceback__)[-1].line
         assert time.monotonic() < deadline, f"not after {seconds} s: {what}; last: {str(last)[:2000]}"
-        time.sleep(0.1)
+        time.sleep(pause)
 
 
 def http(method, url, body=None, headers=None):

@@ -105,7 +105,7 @@ class Database(Process):
 class MySql(Database):
     """MySQL from conda-forge, or Debian's MariaDB."""
 
-    def __init__(self, folder, mariadb=False, port=None):
+    def __init__(self, folder, mariadb=False, port=None, package="mysql"):
         self.port = port or ports(1)[0]
         self.kind = "mariadb" if mariadb else "mysql"
         self.url = f"jdbc:{self.kind}://127.0.0.1:{self.port}/test"
@@ -119,7 +119,7 @@ class MySql(Database):
         if mariadb:
             server, first = ["mariadbd", *options], ["mariadb-install-db", *options, "--skip-test-db"]
         else:
-            server = [install.conda("mysql") / "bin/mysqld", *options, "--mysqlx=OFF", "--skip-log-bin"]
+            server = [install.conda(package) / "bin/mysqld", *options, "--mysqlx=OFF", "--skip-log-bin"]
             first = [*server, "--initialize-insecure"]
         subprocess.run(first, check=True, capture_output=True)
         server += ["--bind-address=127.0.0.1", f"--port={self.port}", "--socket=s.sock", "--skip-name-resolve"]

@@ -1,8 +1,9 @@
 """The settings of a source, the two workers that run it, and its events."""
 
 import json
+import re
 
-from harness import Worker, program
+from harness import Worker, eventually, program
 
 CLASSES = {
     "postgres": "io.debezium.connector.postgresql.PostgresConnector",
@@ -69,6 +70,24 @@ def wait_while_running(worker, what, condition, seconds=120):
         return condition()
 
     return worker.wait_until(what, unless_failed, seconds)
+
+
+def wait_until_healthy(worker):
+    """Waits until no resync runs, no task complains and no health check fails."""
+
+    def is_healthy():
+        for table in worker.call("GET", "/connectors/source/resync")[1]["tables"]:
+            assert table["state"] == "sent" and all(one["state"] == "done" for one in table["copies"]), str(table)
+
+        names = worker.call("GET", "/connectors")[1]
+        traces = [(name, task["trace"]) for name in names for task in worker.tasks(name) if task.get("trace")]
+        assert not traces, str(traces)
+
+        checks = re.findall(r'klamm_health{.*severity="(?:warning|critical)"} \d', worker.call("GET", "/metrics")[1])
+        assert checks and not [check for check in checks if check.endswith("1")], str(checks)
+        return True
+
+    eventually("all connectors are healthy", is_healthy, pause=1)
 
 
 def stored_offsets(worker, name="source"):

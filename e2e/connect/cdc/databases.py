@@ -15,7 +15,7 @@ def start_database(folder, kind, options=()):
         database = servers.Postgres(folder)
         database.command += ["--wal_level=logical", "--max_replication_slots=40", "--max_wal_senders=40"]
     else:
-        database = servers.MySql(folder, kind == "mariadb")
+        database = servers.MySql(folder, kind == "mariadb", package=kind)
         database.command = [option for option in database.command if option != "--skip-log-bin"]
         database.command += ["--log-bin=binlog", "--binlog-format=ROW", "--server-id=1", "--sync-binlog=0"]
 

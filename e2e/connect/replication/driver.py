@@ -19,6 +19,18 @@ STEPS = int(os.environ.get("KLAMM_REPLICATION_STEPS", "16"))
 TABLES = [(False, 1), (False, 3), (True, 1)]
 
 
+def create_replicas(folder, source, target, workloads):
+    """Creates the topics, and returns each copy with its workload."""
+    replicas = []
+    lake = {"table_mode": "changes" if source.reads_log else "upsert", "table_commit_interval_ms": 1000}
+    for workload in workloads:
+        topic = source.topic(workload.table)
+        source.cluster.create_topic(topic, workload.partitions)
+        replicas.append((workload, DatabaseCopy(target, topic, source.sink_settings)))
+        replicas += [(workload, LakeTable(folder, topic, format, **lake)) for format in ("Iceberg", "Delta")]
+    return replicas
+
+
 class Replication:
     """The JDBC copies are in the database `target`."""
 
@@ -28,14 +40,7 @@ class Replication:
         self.workloads = [Workload(source.database, source, seed, *table) for seed, table in enumerate(TABLES, SEED)]
         self.workloads += more_workloads
 
-        self.replicas = []
-        lake = {"table_mode": "changes" if source.reads_log else "upsert", "table_commit_interval_ms": 1000}
-        for workload in self.workloads:
-            topic = source.topic(workload.table)
-            self.cluster.create_topic(topic, workload.partitions)
-            self.replicas.append((workload, DatabaseCopy(target, topic, source.sink_settings)))
-            self.replicas += [(workload, LakeTable(folder, topic, format, **lake)) for format in ("Iceberg", "Delta")]
-
+        self.replicas = create_replicas(folder, source, target, self.workloads)
         self.sinks = Worker(folder / "sinks", self.cluster, [replica.connector for _, replica in self.replicas])
 
     def start(self):

@@ -3,6 +3,7 @@
 import datetime
 import re
 import struct
+from collections import Counter
 from decimal import Decimal
 
 import table_readers
@@ -35,7 +36,7 @@ class Replica:
         surplus = {"TRUNCATE": kept[0]} if kept else {}
         found = [row for row in found if row["id"] not in truncated]
         expected = sorted(expected, key=lambda row: row["id"])
-        assert [row["id"] for row in found] == [row["id"] for row in expected]
+        assert [row["id"] for row in found] == [row["id"] for row in expected], describe_ids(found, expected)
 
         return surplus | {
             name: (original["id"], value, copy.get(name))
@@ -51,7 +52,7 @@ class Replica:
             assert not differences, f"{differences} {complaint}"
             return True
 
-        eventually(f"{self.name} equals its source", is_reached)
+        eventually(f"{self.name} equals its source", is_reached, pause=0.5)
 
     def configure(self, worker, settings):
         self.connector |= settings
@@ -97,6 +98,11 @@ class LakeTable(Replica):
             return self.reader(str(self.location))
         except Exception as error:
             raise AssertionError(error) from error
+
+
+def describe_ids(found, expected):
+    found, expected = (Counter(row["id"] for row in one) for one in (found, expected))
+    return f"extra ids: {list(found - expected)}, missing ids: {list(expected - found)}"
 
 
 def is_equal(original, copy):

@@ -69,8 +69,11 @@ class Workload:
     def value(self, name):
         return self.random.choice(TYPES[self.columns[name]][0] * 2 + ["null"] * (name not in self.required))
 
+    def names(self):
+        return ["id", "shop", "revision", *self.columns]
+
     def rows(self):
-        names = ["id", "shop", "revision", *self.columns]
+        names = self.names()
         found = self.database.query(f"select {', '.join(names)} from {self.table}")
         return [dict(zip(names, row, strict=True)) for row in found]
 

@@ -551,7 +551,14 @@ pub const SUITES: &[Suite] = &[
         gate: Gate::Nightly,
         seconds: 2400,
         directories: &["connect/cdc/", "e2e/connect/"],
-        commands: &["cargo xtask connectors --only-long -k test_cdc"],
+        commands: &["cargo xtask connectors --only-long -k 'test_cdc and not test_cdc_applications'"],
+        ..LONG_CONNECTORS
+    },
+    Suite {
+        name: "cdc-applications",
+        about: "Upgrades of Wagtail and Airflow, into the lake and a JDBC copy",
+        seconds: 1200,
+        commands: &["cargo xtask connectors --only-long -k test_cdc_applications"],
         ..LONG_CONNECTORS
     },
     Suite {

@@ -1,0 +1,146 @@
+"""Real applications are upgraded under the guide's lake.yaml and a JDBC copy. Nobody helps the connectors."""
+
+import datetime
+import json
+import re
+import subprocess
+import uuid
+from collections import Counter
+from contextlib import closing, suppress
+from pathlib import Path
+
+import pytest
+import strictyaml
+from cdc.connectors import CLASSES, qualified, wait_until_healthy
+from cdc.databases import start_database
+from harness import Worker, eventually, install, klamm
+from table_readers import pyiceberg
+from test_jdbc import sink
+
+GUIDE = Path(__file__).parents[2] / "docs/guides/debezium.md"
+# conda-forge's build has another default collation than Oracle's, with which a migration of Wagtail fails.
+MYSQL_OPTIONS = ["--default-time-zone=+00:00", "--character-set-server=utf8mb4"]
+MYSQL_OPTIONS += ["--collation-server=utf8mb4_0900_ai_ci"]
+
+
+def use(folder, database, application, version, name):
+    python = install.venv(f"{application}-{version}", install.conda("python-3.11") / "bin/python") / "bin/python"
+    driver = "postgresql+psycopg2" if database.kind == "postgres" else "mysql+pymysql"
+    url = f"{driver}://{database.user}:{database.password}@127.0.0.1:{database.port}/test"
+    script = Path(__file__).parent / f"applications/use_{application}.py"
+
+    (folder / name).mkdir()
+    done = subprocess.run([python, script, url, name], cwd=folder / name, capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stdout[-2000:] + done.stderr[-4000:]
+
+
+def connectors_of_guide(folder, database, target):
+    """Only names and addresses differ from the guide."""
+    text = GUIDE.read_text()
+    documents = re.search(r"`lake.yaml`:\n\n```yaml\n(.*?)```", text, re.DOTALL)[1].split("---\n")
+    specs = [strictyaml.dirty_load(document, allow_flow_style=True).data["spec"] for document in documents]
+    source, lake = (spec["config"] | {"connector.class": spec["class"]} for spec in specs)
+
+    del source["database.include.list"]
+    source["database.dbname" if database.kind == "postgres" else "database.include.list"] = "test"
+    source |= {"name": "source", "connector.class": CLASSES[database.kind], "database.hostname": "127.0.0.1"}
+    source |= {"database.port": database.port, "database.user": database.user, "database.password": database.password}
+
+    topics = {"topics.regex": f"db.{qualified(database, '(.*)')}"}
+    lake |= topics | {"name": "lake", "table.bucket.url": folder / "lake"}
+
+    lines = re.search(r"```properties\n(transforms=unwrap.*?)```", text, re.DOTALL)[1].splitlines()
+    copy = sink(target, "copy") | dict(line.split("=", 1) for line in lines) | topics
+    copy |= {"transforms": "unwrap,name", "transforms.name.type": "org.apache.kafka.connect.transforms.RegexRouter"}
+    copy |= {"transforms.name.regex": topics["topics.regex"], "transforms.name.replacement": "$1"}
+    return [source, lake, copy]
+
+
+def read_tables(database):
+    schema, quote = ("public", '"') if database.kind == "postgres" else ("test", "`")
+    tables = {}
+    with closing(database.connect()) as connection:
+        cursor = connection.cursor()
+        cursor.execute(f"select table_name from information_schema.tables where table_schema = '{schema}'")
+        for (table,) in cursor.fetchall():
+            cursor.execute(f"select * from {quote}{table}{quote}")
+            names = [column[0] for column in cursor.description]
+            tables[table] = [dict(zip(names, row, strict=True)) for row in cursor.fetchall()]
+    return tables
+
+
+def plain(value):
+    """The drivers and the lake have different types for JSON, UUIDs and times."""
+    if isinstance(value, str):
+        with suppress(ValueError):
+            value = json.loads(value)
+    if isinstance(value, dict | list):
+        return json.dumps(value, sort_keys=True)
+    if isinstance(value, datetime.datetime) and value.tzinfo:
+        return value.astimezone(datetime.UTC).replace(tzinfo=None)
+    if isinstance(value, float):
+        return float(f"{value:.6g}")  # MySQL prints only these digits of a FLOAT
+    return str(value) if isinstance(value, uuid.UUID) else value
+
+
+def difference(rows, copies):
+    """A copy keeps dropped columns."""
+
+    def count(found, names):
+        return Counter(tuple(plain(row.get(name)) for name in names) for row in found)
+
+    if len(rows) != len(copies):
+        return f"{len(copies)} rows instead of {len(rows)}"
+
+    columns = list(rows[0]) if rows else []
+    for names in [*([name] for name in columns), columns]:
+        if wrong := count(copies, names) - count(rows, names):
+            return f"{names}: {list(wrong)!s:.100} for {list(count(rows, names) - count(copies, names))!s:.100}"
+    return None
+
+
+def wait_until_equal(folder, worker, database, target):
+    def read_lake(table):
+        location = folder / f"lake/tables/db.{qualified(database, table)}"
+        return pyiceberg(str(location)) if (location / "metadata/version-hint.text").exists() else []
+
+    def are_equal():
+        for name in ("source", "lake", "copy"):
+            if failed := [task["trace"] for task in worker.tasks(name) if task["state"] == "FAILED"]:
+                raise RuntimeError(f"{name}: {failed}")
+
+        copies = read_tables(target)
+        for kind, table in list(left):
+            left[kind, table] = difference(tables[table], read_lake(table) if kind == "lake" else copies.get(table, []))
+            if not left[kind, table]:
+                del left[kind, table]
+        assert not left, str(left)
+        return True
+
+    tables = read_tables(database)
+    assert sum(map(bool, tables.values())) >= 10
+    left = {(kind, table): None for kind in ("lake", "copy") for table in tables}
+    eventually("the copies are equal", are_equal, 240, pause=2)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("kind", ["postgres", "mysql-8.0"])
+@pytest.mark.parametrize("application", ["wagtail", "airflow"])
+def test_copies_follow_an_upgrade(tmp_path, cluster, application, kind):
+    """MySQL 8.0 does not log the cascades of foreign keys."""
+    options = ["--timezone=UTC"] if kind == "postgres" else MYSQL_OPTIONS
+    database = start_database(tmp_path / "database", kind, options)
+    target = start_database(tmp_path / "target", kind, options)
+    use(tmp_path, database, application, "old", "before")
+
+    worker = Worker(tmp_path / "worker", cluster, connectors_of_guide(tmp_path, database, target)).start()
+    wait_until_equal(tmp_path, worker, database, target)
+
+    use(tmp_path, database, application, "new", "after")
+    wait_until_equal(tmp_path, worker, database, target)
+    wait_until_healthy(worker)
+
+    # A clean result clears notices, so it comes last.
+    for name in ("lake", "copy"):
+        klamm("connect", "verify", name, "--url", worker.url)
+    wait_until_equal(tmp_path, worker, database, target)
