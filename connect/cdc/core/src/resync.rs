@@ -63,12 +63,14 @@ impl Resyncs {
         let mut listed = Vec::new();
         for mut table in tables {
             table.is_streamed_whole &= self.restart.is_none();
-            if let Some(restart) = self.restart.as_ref().filter(|restart| restart.has_missed_deletes) {
-                alterations::report_missed_deletes(&self.config, &self.remarks, &table.name, &restart.cause);
-            }
-
             let is_wanted = !adopts_tables && self.config.wants_snapshot(&table.name)?;
             let demand = self.decide(&table, known.remove(&table.name), is_wanted)?;
+
+            if let Some(restart) = self.restart.as_ref().filter(|restart| restart.has_missed_deletes)
+                && !matches!(demand, Demand::Resync(_))
+            {
+                alterations::report_missed_deletes(&self.config, &self.remarks, &table.name, &restart.cause);
+            }
             listed.push((table, demand));
         }
 
@@ -136,7 +138,8 @@ impl Resyncs {
         self.events.push(SnapshotEvent::Began {
             table: source_table(&self.config, table),
             id: id.clone(),
-            has_missed_deletes: alterations::has_missed_deletes(&self.remarks, &table.name, &cause),
+            has_missed_deletes: self.restart.as_ref().is_some_and(|restart| restart.has_missed_deletes)
+                || alterations::has_missed_deletes(&self.remarks, &table.name, &cause),
             cause,
             is_same_database: self.restart.as_ref().is_none_or(|restart| restart.is_same_database),
         });

@@ -31,7 +31,10 @@ const ANCESTORS: &str = "ARRAY(
         WHERE r.oid = relid)
     FROM pg_partition_ancestors(c.oid) WHERE relid <> c.oid)";
 
+const IS_OF_USERS: &str = "c.relpersistence <> 't' AND n.nspname NOT IN ('pg_catalog', 'information_schema')";
+
 #[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default)]
 pub struct TableSummary {
     pub oid: u32,
     pub schema: String,
@@ -119,11 +122,47 @@ fn is_own_publication(context: &Context) -> String {
     format!("p.pubname = {}", literal(&settings::publication_name(&context.config.settings)))
 }
 
-pub async fn list_tables(context: &mut Context) -> Result<Vec<TableSummary>, Failure> {
+/// An expression for [`TableSummary::membership`] of the table `c` in the publication `p`.
+fn membership(context: &Context) -> String {
     let by_schema = match context.server.version {
         ..15 => "NULL",
-        _ => "(SELECT oid FROM pg_publication_namespace WHERE pnpubid = p.oid AND pnnspid = n.oid)",
+        _ => "(SELECT oid FROM pg_publication_namespace WHERE pnpubid = p.oid AND pnnspid = c.relnamespace)",
     };
+
+    format!(
+        "coalesce(
+            CASE WHEN p.puballtables THEN p.oid END, {by_schema},
+            (SELECT oid FROM pg_publication_rel WHERE prpubid = p.oid AND prrelid = c.oid)
+        )::int8"
+    )
+}
+
+/// Lists the plain tables outside of the publication, with only what patterns can match. That costs far less.
+pub async fn list_unpublished(context: &mut Context) -> Result<Vec<TableSummary>, Failure> {
+    let needs_columns = context.config.settings.0.keys().any(|name| name.starts_with("column."));
+    let sql = format!(
+        "SELECT c.oid::int8, n.nspname AS schema, c.relname AS name, ARRAY(
+            SELECT attname FROM pg_attribute
+            WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped AND {needs_columns}
+         ) AS columns
+         FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace LEFT JOIN pg_publication p ON {}
+         WHERE c.relkind = 'r' AND NOT c.relispartition AND {IS_OF_USERS} AND {} IS NULL",
+        is_own_publication(context),
+        membership(context),
+    );
+    context.connection.select(&sql).await
+}
+
+pub async fn list_tables(context: &mut Context) -> Result<Vec<TableSummary>, Failure> {
+    list_other_tables(context, &[]).await
+}
+
+pub async fn list_other_tables(
+    context: &mut Context,
+    known: &[TableSummary],
+) -> Result<Vec<TableSummary>, Failure> {
+    let known = Vec::from_iter(known.iter().map(|table| table.oid.to_string())).join(",");
+    let membership = membership(context);
     let has_filter = if context.server.version >= 15 { "prqual IS NOT NULL" } else { "false" };
 
     // A virtual generated column cannot be published, which makes the identity FULL unusable.
@@ -148,10 +187,7 @@ pub async fn list_tables(context: &mut Context) -> Result<Vec<TableSummary>, Fai
             ) AS has_weak_key,
             (SELECT r.xmin <> a.xmin FROM pg_publication_rel r JOIN pg_attribute a ON attrelid = prrelid AND attnum = -1
                 WHERE prpubid = p.oid AND prrelid = c.oid) IS TRUE AS was_published_later,
-            coalesce(
-                CASE WHEN p.puballtables THEN p.oid END, {by_schema},
-                (SELECT oid FROM pg_publication_rel WHERE prpubid = p.oid AND prrelid = c.oid)
-            )::int8 AS membership,
+            {membership} AS membership,
             EXISTS (SELECT FROM pg_publication_rel WHERE prpubid = p.oid AND prrelid = c.oid AND {has_filter})
                 AS has_row_filter,
             pg_has_role(c.relowner, 'USAGE') AS is_owned,
@@ -160,8 +196,7 @@ pub async fn list_tables(context: &mut Context) -> Result<Vec<TableSummary>, Fai
          FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace LEFT JOIN pg_publication p ON {}
             LEFT JOIN pg_inherits h ON h.inhrelid = c.oid AND c.relispartition,
             LATERAL (SELECT {KEY} AS key, {IDENTITY} AS identity OFFSET 0) k
-         WHERE c.relkind IN ('r', 'p') AND c.relpersistence <> 't'
-            AND n.nspname NOT IN ('pg_catalog', 'information_schema')
+         WHERE c.relkind IN ('r', 'p') AND {IS_OF_USERS} AND c.oid NOT IN (SELECT unnest('{{{known}}}'::oid[]))
          ORDER BY 2, 3",
         is_own_publication(context)
     );

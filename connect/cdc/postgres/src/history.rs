@@ -215,6 +215,7 @@ impl Columns {
 
     fn describe(&self, column: &Column, knows_initial: bool, decimals: DecimalMode) -> ColumnDescription {
         let initial = match column.default() {
+            _ if knows_initial && column.initial.is_none() && !column.is_computed => Backfill::Null,
             _ if column.fills_rows(knows_initial, decimals) => Backfill::Unknown,
             Some(_) => Backfill::Default,
             None => Backfill::Null,
@@ -244,7 +245,6 @@ impl Column {
         match (self.default(), self.initial.as_deref()) {
             (None, None) => self.is_computed || (self.is_required && !knows_initial),
             (None, Some(_)) => true,
-            (Some(_), None) if knows_initial => true,
             // The schema of a struct has no default.
             (Some(_), _) if is_struct => true,
             (Some(default), initial) => !types::declares(&self.type_name, default, initial),

@@ -100,8 +100,10 @@ async fn a_lost_position_stops_the_task_unless_a_snapshot_is_allowed() {
     pipeline.server.0.lock().purged = 3;
 
     assert!(matches!(pipeline.start("").await, Err(Error::Fatal(cause)) if cause.contains("2 is purged")));
-    assert_eq!(pipeline.run("snapshot.mode=when_needed", 9).await.len(), 6);
-    assert_eq!(pipeline.remarks.read().damage.incidents.len(), 3);
+
+    let mut task = pipeline.start("snapshot.mode=when_needed").await.unwrap();
+    assert_eq!(pipeline.poll(&mut task, 9).await.len(), 6);
+    assert!(matches!(task.take_snapshot_events()[0], SnapshotEvent::Began { has_missed_deletes: true, .. }));
 }
 
 fn snapshot_events(task: &mut impl SourceTask) -> String {

@@ -172,7 +172,11 @@ impl Survey {
         let publication =
             publication.ok_or_else(|| Error::Retriable("the publication was dropped".into()))?;
 
-        let tables = catalog::list_tables(context).await?;
+        let mut unrelated = catalog::list_unpublished(context).await?;
+        unrelated.retain(|table| is_captured(&context.config, &table.table_name()) == Ok(false));
+        let mut tables = catalog::list_other_tables(context, &unrelated).await?;
+        tables.extend(unrelated);
+
         let plan = Plan::new(&context.config, &publication, &tables)?;
         Ok(Self { publication, tables, plan })
     }
