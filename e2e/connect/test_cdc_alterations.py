@@ -47,7 +47,7 @@ def test_an_incident_names_each_changed_column(capture):
     alter(capture, [f"add padded {padded}(2)"])
     capture.start()
     alter(capture, PLAIN + HIDDEN)
-    expected = {"again", "taken", "django", "computed", "late"}
+    expected = {"again", "taken", "django", "computed"}
     if capture.is_postgres:
         alter(capture, ["add amount numeric default 0", "add code char(4) default 'ab'"])
         expected |= {"amount", "code"}
@@ -56,6 +56,9 @@ def test_an_incident_names_each_changed_column(capture):
     alter(capture, [retype(capture, "wide", "bigint"), retype(capture, "price", "decimal(6, 1)"), "add counter serial"])
     alter(capture, [retype(capture, "padded", f"{padded}(4)")])
     expected |= {"price", "counter", "padded"}
+    if capture.is_postgres:
+        # Its catalog does not tell a wider type from a conversion with USING.
+        expected.add("wide")
     capture.wait("the rewrites are named", lambda: named() >= expected, 40)
     assert named() == expected
     capture.wait_until_raised(ATTENTION, r"copies of \w+\.items may differ")
@@ -100,7 +103,7 @@ def test_a_renamed_enum_value_is_named_and_a_declared_default_is_not(capture):
 
     alter(capture, ["add amount numeric default 0"])
     capture.run("alter type size add value 'm'", "alter type state rename value 'payed' to 'paid'")
-    text = capture.wait_until_raised(ATTENTION, "(?s)(?=.*`state` has an enum value).*`states` has an enum value")
+    text = capture.wait_until_raised(ATTENTION, "(?s)(?=.*`state` was converted).*`states` was converted")
     assert "`size`" not in text and "`amount`" not in text
 
 

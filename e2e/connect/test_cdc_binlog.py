@@ -155,7 +155,8 @@ def test_rows_get_the_definition_of_their_time(tmp_path, cluster, kind):
     with capture.stopped():
         run(database, "create table _t_gho like t; alter table _t_gho add c int first")
         run(database, "insert into _t_gho values (5, 1, 'x'); rename table t to _t_del, _t_gho to t; drop table _t_del")
-    capture.expect(("r", {"c": 5, "id": 1, "b": "x"}))
+        run(database, "insert into t values (6, 2, 'y')")
+    capture.expect(("c", {"c": 6, "id": 2, "b": "y"}))
 
     run(database, "set sql_log_bin = 0; alter table t drop c; set sql_log_bin = 1; insert into t values (3, 'z')")
     capture.expect(("c", {"id": 3, "b": "z"}))

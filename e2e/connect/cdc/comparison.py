@@ -36,6 +36,7 @@ class Event:
         key = json.loads(record["key"] or "{}")
         value = json.loads(record["value"] or "{}")
         payload = value.get("payload") or {}
+        headers = [header for header in record["headers"] if not header[0].startswith("__klamm.")]
 
         self.key_bytes = record["key"]
         self.operation = payload.get("op") or payload.get("status") or ("ddl" if value else "tombstone")
@@ -44,7 +45,7 @@ class Event:
             "key-schema": by_name(key.get("schema")),
             "value": value.get("payload"),
             "schema": by_name(value.get("schema")),
-            "headers": dict(record["headers"]) | {"@order": " ".join(name for name, _ in record["headers"])},
+            "headers": dict(headers) | {"@order": " ".join(name for name, _ in headers)},
         }
 
         row = payload.get("after") or payload.get("before") or {}
