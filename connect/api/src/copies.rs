@@ -23,11 +23,11 @@ pub struct StoredRow {
     pub id: RowId,
     /// For users, such as `id=7`.
     pub key: String,
-    /// True if the copy has recorded that this sink wrote the row from its topic.
-    pub is_from_topic: bool,
+    /// The [writer](crate::SourceTable::writer) of its last record, if the copy stores headers.
+    pub writer: Option<String>,
 }
 
-/// What a copy has for one record. `key` is for users, such as `id=7`. It is made from the record, and is the same
+/// A copy's answer for one record. `key` is for users, such as `id=7`. It is made from the record, and is the same
 /// exactly for the records of one key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Lookup {
@@ -60,6 +60,7 @@ pub enum Depth {
 /// The worker calls one task of the sink between its `put`s, so a call should take about a second at most. Other tasks
 /// keep writing. `topic` is the name after the transformations. All calls see at least the records that
 /// [`committable`](crate::SinkTask::committable) has covered, in any task. After an error no lock is held.
+/// Only `Restart` and `Unexpected` end the task.
 #[async_trait]
 pub trait Copies: Send {
     /// Returns `None` if the topic has no table with one row for each key.

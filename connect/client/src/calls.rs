@@ -1,12 +1,12 @@
 //! The requests of the REST API. One about something that does not exist fails with 404: see [`crate::optional`].
 
 use crate::{
-    About, Call, Client, Connector, Definition, Expand, Info, Plugin, Settings, Status, Table, Target,
-    Validation,
+    About, Call, Client, Connector, Definition, Error, Expand, Info, Plugin, Resync, ResyncRequest, Settings,
+    Status, Table, Target, Validation, Verification, VerifyRequest,
 };
 use klamm_http::Method;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
-use serde::Deserialize;
+use serde::{Deserialize, de::DeserializeOwned};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
@@ -18,6 +18,11 @@ struct Offsets {
 #[derive(Deserialize)]
 struct Topics {
     topics: Vec<String>,
+}
+
+#[derive(Deserialize)]
+struct Tables<T> {
+    tables: Vec<T>,
 }
 
 impl Client {
@@ -135,6 +140,42 @@ impl Client {
     /// Fails with 404 until the connector has created its table, and always with Java's worker.
     pub fn table(&self, connector: &str) -> Call<'_, Table> {
         self.get(path("tables", connector, ""))
+    }
+
+    /// Returns the resyncs that it has requested or decided. Like the next three, it needs the native worker.
+    pub fn resync(&self, source: &str, request: &ResyncRequest) -> Call<'_, Vec<Resync>> {
+        self.tables(Method::POST, path("connectors", source, "/resync"), Some(json!(request)))
+    }
+
+    pub fn resyncs(&self, source: &str) -> Call<'_, Vec<Resync>> {
+        self.tables(Method::GET, path("connectors", source, "/resync"), None)
+    }
+
+    /// Begins to compare the copies of a sink, or all copies of a source.
+    pub fn verify(&self, name: &str, request: &VerifyRequest) -> Call<'_, Vec<Verification>> {
+        self.tables(Method::POST, path("connectors", name, "/verify"), Some(json!(request)))
+    }
+
+    pub fn verifications(&self, name: &str) -> Call<'_, Vec<Verification>> {
+        self.tables(Method::GET, path("connectors", name, "/verify"), None)
+    }
+
+    fn tables<T: DeserializeOwned + 'static>(
+        &self,
+        method: Method,
+        target: String,
+        body: Option<Value>,
+    ) -> Call<'_, Vec<T>> {
+        let answer = self.ask::<Tables<T>>(method, target, body);
+        Box::pin(async {
+            match answer.await {
+                Err(Error::Refused { status: 404, message }) if message.starts_with("HTTP 404") => {
+                    let message = "resync and verify need a current version of the native worker".to_owned();
+                    Err(Error::Refused { status: 400, message })
+                }
+                answer => Ok(answer?.tables),
+            }
+        })
     }
 
     /// Returns the text for Prometheus. Java's worker has no such route.

@@ -6,11 +6,16 @@
 mod calls;
 mod client;
 mod error;
+mod resync;
 mod types;
 
 pub use client::{Client, Login, Options};
 pub use error::{Error, optional};
 pub use klamm_http::client::Credentials;
+pub use resync::{
+    CopyResync, CopyState, Difference, DifferenceKind, Resync, ResyncRequest, ResyncSummary, SnapshotState,
+    Verification, VerifyRequest, VerifyState,
+};
 pub use types::{
     About, CheckedSetting, CheckedValue, Connector, Definition, Expand, Info, Plugin, Settings, State,
     Status, Table, Target, TaskId, Validation,

@@ -1,5 +1,6 @@
 //! The documents of the REST API. Workers of other versions have more or fewer fields, so most have a default.
 
+use crate::ResyncSummary;
 use klamm_advice::{Activity, Losses};
 use serde::{Deserialize, Deserializer, Serialize};
 use std::collections::BTreeMap;
@@ -65,6 +66,7 @@ pub struct Status {
     /// `source`, `sink` or `unknown`.
     #[serde(rename = "type", deserialize_with = "or_default")]
     pub kind: String,
+    pub resync: Option<ResyncSummary>,
 }
 
 impl Status {

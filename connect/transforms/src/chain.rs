@@ -8,8 +8,8 @@ use klamm_connect_core::{
 use std::sync::Arc;
 
 const TYPE: Key = Key::required("type", Type::Class, "It names the class.");
-const PREDICATE: Key = Key::optional("predicate", Type::String, "");
-const NEGATE: Key = Key::new("negate", Type::Boolean, "false", "");
+pub(crate) const PREDICATE: Key = Key::optional("predicate", Type::String, "");
+pub(crate) const NEGATE: Key = Key::new("negate", Type::Boolean, "false", "");
 
 pub struct Chain {
     links: Vec<Link>,
@@ -158,7 +158,7 @@ fn meant(classes: &'static [Class], name: &str) -> Option<&'static str> {
     meant(&format!("{name}$Value")).or_else(|| meant(name))
 }
 
-fn build(
+pub(crate) fn build(
     connector: &Settings,
     prefix: &str,
     classes: &'static [Class],

@@ -4,6 +4,7 @@
 
 mod cast;
 mod chain;
+mod course;
 mod extract;
 mod fields;
 mod flatten;
@@ -19,6 +20,7 @@ mod timestamps;
 mod unwrap;
 
 pub use chain::{Chain, Dropped, Failure, missing_classes};
+pub use course::Course;
 pub use predicates::PREDICATES;
 
 use klamm_connect_core::{DataError, Distortions, Key, Problem, Record, Settings};

@@ -12,6 +12,16 @@ pub enum Bug {
     IgnoreTopicId,
     /// A source stores its offsets before the records are acknowledged.
     StoreBeforeAcknowledgement,
+    /// A resync deletes the rows that it has locked without reading the topic once more.
+    DeleteWithoutLastLook,
+    /// A resync takes a record that the sink has not committed for one that has its row.
+    LookUpUncommittedOnce,
+    /// A resync trusts a snapshot of which records have expired.
+    IgnoreExpiry,
+    /// A resync takes each row of a copy for one of its source.
+    ClaimAllRows,
+    /// Verify reports a row that has changed since it was read.
+    BlameChangedRow,
 }
 
 #[cfg(test)]

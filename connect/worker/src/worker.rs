@@ -8,7 +8,7 @@ use crate::{
     settings::{CONFIG_STORAGE, OFFSET_FILE, OFFSET_STORAGE, STATUS_STORAGE, WorkerSettings, clients},
     status::Reports,
     store::{ConnectorOffsets, InternalTopic, OffsetStore, Store},
-    task::{Clients, ClusterOrigin, ConverterSchemas, KafkaClients},
+    task::{Clients, ClusterOrigin, ConverterSchemas, KafkaClients, resync::notes::Resyncs},
 };
 use klamm_connect_api::{Context, Direction, Error, MemoryBudget, Notes, Plugin, Remarks, Result};
 use klamm_connect_core::{Problem, Properties, Settings, common, misspelled_class, nearest, resolve_class};
@@ -74,6 +74,7 @@ pub struct Worker {
     pub memory: MemoryBudget,
     pub loggers: Loggers,
     pub callers: Callers,
+    pub resyncs: Resyncs,
     pub health: watch::Sender<Health>,
     /// A request holds it from its look at `configs` to its write.
     pub editing: Mutex<()>,
@@ -118,6 +119,7 @@ impl Worker {
             health: watch::Sender::new(Health::Starting),
             editing: Mutex::default(),
             callers: Callers::default(),
+            resyncs: Resyncs::default(),
             id,
             settings,
             plugins,

@@ -28,8 +28,6 @@ pub struct Scan {
 pub struct ListedRow {
     pub id: Digest,
     pub key: Vec<u8>,
-    /// False if another engine has added it.
-    pub has_record: bool,
     /// The source that its record names.
     pub writer: Option<String>,
 }
@@ -79,7 +77,7 @@ impl Scan {
             };
             let has_record = columns.identity(row).is_some_and(|record| record.key.is_some());
             let writer = read_writer(&batch, row).filter(|_| has_record);
-            rows.push(ListedRow { id, key, has_record, writer });
+            rows.push(ListedRow { id, key, writer });
         }
 
         self.position += batch.num_rows() as u64;

@@ -9,11 +9,12 @@ pub use keys::KEYS;
 
 use crate::{
     Built,
+    course::{self, Course},
     fields::{Fields, field, structure},
     parts::{DEFAULTS, Schemas, Side},
 };
 use klamm_connect_core::{
-    Data, DataError, Field, Header, Kind, Record, Schema, SchemaRef, Settings, Value, java,
+    Data, DataError, Field, Header, Kind, Problem, Record, Schema, SchemaRef, Settings, Value, java,
 };
 use metadata::Metadata;
 use std::mem::take;
@@ -48,11 +49,27 @@ struct Unwrap {
     new_rows: Schemas,
 }
 
-pub fn build(settings: &Settings, _: Side) -> Built {
+fn added_fields(settings: &Settings) -> Result<Vec<Metadata>, Problem> {
     let mut fields = Metadata::list(settings, &keys::FIELDS, &keys::FIELD_PREFIX)?;
     for name in settings.list(&keys::OLD_FIELDS) {
         fields.push(Metadata::new(Some("source"), name, format!("__{name}")));
     }
+    Ok(fields)
+}
+
+pub fn follow(settings: &Settings, course: &mut Course) -> Result<(), &'static str> {
+    if !settings.text(&keys::ROUTE).is_empty() {
+        return Err(course::SPREADS);
+    }
+
+    let fields = added_fields(settings).map_err(|_| course::INVALID)?;
+    course.metadata.extend(fields.into_iter().map(|field| field.name));
+    course.drops_deletes |= matches!(choose_mode(settings), (Deletions::Drop | Deletions::Rewrite, false));
+    Ok(())
+}
+
+pub fn build(settings: &Settings, _: Side) -> Built {
+    let fields = added_fields(settings)?;
     let mut headers = Metadata::list(settings, &keys::HEADERS, &keys::HEADER_PREFIX)?;
     if settings.flag(&keys::OLD_HEADER) {
         headers.push(Metadata::new(None, "op", "__op".to_owned()));

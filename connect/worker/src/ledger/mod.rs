@@ -168,7 +168,7 @@ impl Ledger {
         facts.map(|(name, value)| (name, self.shown(&value))).collect()
     }
 
-    fn shown(&self, text: &str) -> String {
+    pub fn shown(&self, text: &str) -> String {
         let mut shown = self.secrets.hide_known(text);
         shown.truncate(shown.floor_char_boundary(TEXT_BYTES_MAX));
         shown

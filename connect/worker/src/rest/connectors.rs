@@ -6,6 +6,7 @@ use crate::{
     ledger::forget_damage,
     settings::{TOPIC_RESET, TOPIC_TRACKING},
     store::copy_connectors,
+    task::resync::notes,
     worker::Worker,
 };
 use klamm_connect_core::{Properties, common};
@@ -55,7 +56,13 @@ pub fn status(worker: &Worker, name: &str) -> Result<Value, Failure> {
     let tasks: Vec<_> =
         task_ids(worker, name).map(|task| job_status(worker, &Job::new(name, Some(task)))).collect();
     let connector = job_status(worker, &Job::new(name, None));
-    Ok(json!({"name": name, "connector": connector, "tasks": tasks, "type": type_of(worker, &config)}))
+
+    let mut status =
+        json!({"name": name, "connector": connector, "tasks": tasks, "type": type_of(worker, &config)});
+    if let Some(summary) = super::resync::summary(worker, name) {
+        status["resync"] = json!(summary);
+    }
+    Ok(status)
 }
 
 pub fn job_status(worker: &Worker, job: &Job) -> Value {
@@ -201,6 +208,7 @@ pub async fn delete(worker: &Worker, name: &str) -> Answer {
     copy_connectors(worker).await?;
     forget_topics(worker, name).await?;
     forget_damage(worker, name).await?;
+    notes::forget(worker, name).await?;
     reply(204, Value::Null)
 }
 

@@ -7,6 +7,7 @@ mod connectors;
 mod http;
 mod offsets;
 mod plugins;
+mod resync;
 mod routes;
 mod secrets;
 

@@ -3,7 +3,7 @@
 use super::{
     Answer, Request, about,
     action::Action::{Later, Now},
-    connectors as to, health, level, no_route, offsets, plugins, reply, set_level, wrong_method,
+    connectors as to, health, level, no_route, offsets, plugins, reply, resync, set_level, wrong_method,
 };
 use crate::worker::Worker;
 use axum::{
@@ -60,6 +60,10 @@ fn of_connector() -> Router {
         .route("/tasks/{task}/restart", post(Later(|w, r| to::restart_task(w, &r.name, &r.task).boxed())))
         .route("/topics", get(Now(|w, r| to::topics(w, &r.name))))
         .route("/topics/reset", put(Later(|w, r| to::reset_topics(w, &r.name).boxed())))
+        .route("/resync", get(Later(|w, r| resync::list(w, &r.name).boxed())))
+        .route("/resync", post(Later(|w, r| async { resync::start(w, &r.name, r.json()?).await }.boxed())))
+        .route("/verify", get(Later(|w, r| resync::list_verifications(w, &r.name).boxed())))
+        .route("/verify", post(Later(|w, r| async { resync::verify(w, &r.name, r.json()?).await }.boxed())))
         .route("/offsets", get(Later(|w, r| offsets::get(w, &r.name).boxed())))
         .route(
             "/offsets",

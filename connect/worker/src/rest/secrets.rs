@@ -21,7 +21,7 @@ const PUBLIC: [&str; 6] =
     ["name", "connector.class", "tasks.max", "topics", "topics.regex", "table.commit.interval.ms"];
 
 /// The fields with the texts of a connector.
-const TEXTS: [&str; 3] = ["trace", "facts", "notices"];
+const TEXTS: [&str; 4] = ["trace", "facts", "notices", "progress"];
 
 /// A shorter value occurs in too many harmless words.
 const SEARCHED_BYTES_MIN: usize = 4;

@@ -10,6 +10,7 @@ mod output;
 mod pipeline;
 mod positions;
 mod restores;
+pub mod resync;
 mod sink;
 mod source;
 mod topics;

@@ -7,6 +7,7 @@ use super::{
     consumer::{Batch, Consumer, Received, size},
     errors::{BadRecords, DeadLetters, Fault, Stage},
     pipeline::{Outcome, Pipeline},
+    resync::CopyKeeper,
 };
 use crate::{
     bugs::Bug,
@@ -18,11 +19,12 @@ use crate::{
     worker::Resolved,
 };
 use klamm_connect_api::{
-    Error, Offsets, Origin, Rejected, Remarks, Result, SinkRecord, SinkTask, TopicPartition,
+    Error, Misfit, Offsets, Origin, Rejected, Remarks, Result, SinkRecord, SinkTask, TopicPartition,
 };
+use klamm_connect_core::evolution::{UNCHANGED_HEADER, header_text, unchanged_fields};
 use klamm_types::invariant;
 use std::{ops::ControlFlow, time::Duration};
-use tokio::time::Instant;
+use tokio::{sync::Mutex, time::Instant};
 
 /// A call of the task ends with the record that exceeds this. Decoded JSON can take 50 times the bytes of its text.
 const DECODED_BYTES: usize = 16 << 20;
@@ -31,13 +33,23 @@ const UNMEASURED_BYTES: usize = 512 << 10;
 /// While no records arrive, the task gets an empty call this often.
 const IDLE_PUT: Duration = Duration::from_secs(1);
 
+const UNAVAILABLE: Misfit = Misfit {
+    cause: "unavailable",
+    remedy: "An update has left out an unchanged large value, and this sink has stored null for it. Give the source's \
+             table REPLICA IDENTITY FULL, and run `klamm connect resync` for it.",
+};
+
+/// A resync borrows the task between the calls of the loop.
+pub(super) type SharedTask = Mutex<Box<dyn SinkTask>>;
+
 /// It breaks with the error of a bad record that the task has not seen. The task can still store those before it.
 type Flow<T = ()> = ControlFlow<Error, T>;
 
 struct Sink<'a> {
     run: &'a Run,
     class: &'static str,
-    task: Box<dyn SinkTask>,
+    resolved: &'a Resolved,
+    task: &'a SharedTask,
     pipeline: Pipeline,
     remarks: Remarks,
     bad_records: BadRecords,
@@ -49,10 +61,12 @@ struct Sink<'a> {
 }
 
 pub async fn run(run: &Run, resolved: &Resolved, task: Box<dyn SinkTask>, pipeline: Pipeline) -> Result<()> {
+    let task = Mutex::new(task);
     let mut sink = Sink {
         run,
         class: resolved.plugin.about().classes[0],
-        task,
+        resolved,
+        task: &task,
         pipeline,
         remarks: run.remarks(),
         bad_records: BadRecords::of(&resolved.settings),
@@ -69,12 +83,12 @@ pub async fn run(run: &Run, resolved: &Resolved, task: Box<dyn SinkTask>, pipeli
         // A stop during an outage ends a retry, and the task is intact.
         Err(Error::Retriable(_)) => true,
         // A task that holds records can have lost some that `consumed` covers.
-        Err(Error::Fatal(_) | Error::Data(_)) => sink.task.writes_through(),
+        Err(Error::Fatal(_) | Error::Data(_)) => task.lock().await.writes_through(),
         Ok(()) | Err(Error::Restart(_) | Error::Unexpected(_)) => false,
     };
     if may_commit
         && !sink.consumed.is_empty()
-        && let Ok(offsets) = sink.task.committable(&sink.consumed).await
+        && let Ok(offsets) = task.lock().await.committable(&sink.consumed).await
     {
         let _ = sink.consumer.commit(&within(offsets, &sink.consumed)).await;
     }
@@ -91,25 +105,40 @@ impl Sink<'_> {
         };
         let partitions: Vec<_> = logs.keys().cloned().collect();
         if !partitions.is_empty() {
-            let stored = retry!(run, CONNECTOR, self.task.open(&logs))?;
-            self.consumer.deletes_rows = self.task.deletes_rows();
+            let stored = retry!(run, CONNECTOR, async { self.task.lock().await.open(&logs).await })?;
+            self.consumer.deletes_rows = self.task.lock().await.deletes_rows();
             let (told, reading) = self.consumer.find_starts(&stored).await?;
-            retry!(run, CONNECTOR, self.task.resume(&told))?;
+            retry!(run, CONNECTOR, async { self.task.lock().await.resume(&told).await })?;
             self.consumed = self.consumer.seek(&reading).await?;
         }
         self.started = self.consumed.clone();
         tracing::info!(partitions = partitions.len(), "the task has its partitions");
 
-        let end = self.consume().await?;
+        let end = self.consume_and_resync(&partitions).await?;
         if !partitions.is_empty() {
-            retry!(run, CONNECTOR, self.task.close(&partitions))?;
+            retry!(run, CONNECTOR, async { self.task.lock().await.close(&partitions).await })?;
             self.commit().await?;
         }
         self.consumed.clear();
         end.break_value().map_or(Ok(()), Err)
     }
 
-    async fn consume(&mut self) -> Result<Flow> {
+    async fn consume_and_resync(&mut self, partitions: &[TopicPartition]) -> Result<Flow> {
+        let keeper = CopyKeeper::new(self.run, self.resolved, self.task, partitions);
+        let consume = async {
+            let end = self.consume(&keeper).await;
+            // The keeper must not be dropped in a call of the task, or while it has locked rows.
+            (end, self.task.lock().await)
+        };
+
+        tokio::select! {
+            biased;
+            (end, _) = consume => end,
+            error = Box::pin(keeper.run()) => Err(error),
+        }
+    }
+
+    async fn consume(&mut self, keeper: &CopyKeeper<'_>) -> Result<Flow> {
         let run = self.run;
         let interval = run.worker.settings.values.read(&COMMIT_INTERVAL);
         let mut put_at = Instant::now();
@@ -127,7 +156,12 @@ impl Sink<'_> {
 
             // After a restart, early commits show whether the task works, and keep its progress from the next one.
             let is_on_trial = committed_at.elapsed() >= IDLE_PUT && run.cause(Subject::Restart).is_some();
-            if self.task.wants_commit() || is_on_trial || committed_at.elapsed() >= interval {
+            let is_awaited = committed_at.elapsed() >= IDLE_PUT && keeper.wants_commits();
+            if self.task.lock().await.wants_commit()
+                || is_on_trial
+                || is_awaited
+                || committed_at.elapsed() >= interval
+            {
                 self.commit().await?;
                 committed_at = Instant::now();
             }
@@ -151,7 +185,7 @@ impl Sink<'_> {
         }
 
         if !expired.is_empty() {
-            retry!(self.run, CONNECTOR, self.task.resume(&expired))?;
+            retry!(self.run, CONNECTOR, async { self.task.lock().await.resume(&expired).await })?;
             expired.iter().for_each(|(partition, start)| self.advance(partition, start.at.offset));
         }
         self.measure_lag();
@@ -173,7 +207,7 @@ impl Sink<'_> {
                     records.push(record);
                     sources.push(source);
                 }
-                Outcome::Filtered => self.count_filtered(&source.origin),
+                Outcome::Filtered => self.count_filtered(&source.origin).await,
                 Outcome::Bad(fault) => flow = self.handle(source, &fault).await?,
             }
             // The records before the bad one are delivered, so that the group's offset points at it.
@@ -185,7 +219,11 @@ impl Sink<'_> {
 
         // A task can store its own offsets during the call.
         self.flush_dead_letters().await?;
-        let rejected = retry!(self.run, CONNECTOR, self.attempt(&records))?;
+        let mut task = self.task.lock().await;
+        let rejected = retry!(self.run, CONNECTOR, self.attempt(task.as_mut(), &records))?;
+        if !self.resolved.plugin.keeps_copies() {
+            self.count_unavailable(&records);
+        }
         let taken = records.len().saturating_sub(rejected.len());
         for Rejected { index, reason } in rejected {
             let fault = Fault { stage: Stage::Put, class: self.class.to_owned(), error: reason };
@@ -201,24 +239,33 @@ impl Sink<'_> {
             let last = &part[part.len() - 1].origin;
             self.advance(&last.partition, last.offset + 1);
         }
-        self.count(count, taken);
+        self.count(task.as_mut(), count, taken);
         Ok(flow.map_continue(|()| count))
     }
 
-    fn count_filtered(&self, Origin { partition: (topic, index), offset, .. }: &Origin) {
+    fn count_unavailable(&self, records: &[SinkRecord]) {
+        for SinkRecord { record, .. } in records {
+            for field in
+                header_text(&record.headers, UNCHANGED_HEADER).map(unchanged_fields).unwrap_or_default()
+            {
+                self.remarks.count_misfits(UNAVAILABLE, &format!("{}.{field}", record.topic), 1);
+            }
+        }
+    }
+
+    async fn count_filtered(&mut self, Origin { partition: (topic, index), offset, .. }: &Origin) {
         self.run.ledger.lock().count_filtered();
 
-        if self.pipeline.has_dropped_truncate() && self.task.deletes_rows() {
-            self.remarks.record_incident(
-                &format!("TRUNCATE in {topic}"),
+        if self.pipeline.has_dropped_truncate() && self.task.lock().await.deletes_rows() {
+            self.remarks.record_drift(topic, "truncate",
                 format!("the copy still has the rows that the TRUNCATE at offset {offset} of {topic}-{index} removed"),
-                "Empty the copy, and let the source send all rows again (a snapshot).",
+                "Run `klamm connect resync SOURCE TABLE`. Or empty the copy, and let the source send all rows again.",
             );
         }
     }
 
-    fn count(&mut self, read: usize, taken: usize) {
-        let skipped = self.task.take_skipped();
+    fn count(&self, task: &mut dyn SinkTask, read: usize, taken: usize) {
+        let skipped = task.take_skipped();
         let metrics = self.run.worker.metrics.of(&self.run.job);
         let mut metrics = metrics.lock();
         metrics.read += read as u64;
@@ -240,9 +287,9 @@ impl Sink<'_> {
     }
 
     /// During a long outage the partitions can go to another task. A late attempt would overwrite its newer rows.
-    async fn attempt(&mut self, records: &[SinkRecord]) -> Result<Vec<Rejected>> {
+    async fn attempt(&mut self, task: &mut dyn SinkTask, records: &[SinkRecord]) -> Result<Vec<Rejected>> {
         self.consumer.check_ownership()?;
-        self.task.put(records).await
+        task.put(records).await
     }
 
     /// As in Kafka, a record that fails the task becomes a dead letter too.
@@ -266,7 +313,8 @@ impl Sink<'_> {
     }
 
     async fn commit(&mut self) -> Result<()> {
-        let stored = retry!(self.run, CONNECTOR, self.task.committable(&self.consumed))?;
+        let stored =
+            retry!(self.run, CONNECTOR, async { self.task.lock().await.committable(&self.consumed).await })?;
         let stored = if Bug::CommitHeldRecords.is_active() { self.consumed.clone() } else { stored };
         let stored = within(stored, &self.consumed);
 

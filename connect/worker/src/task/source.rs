@@ -8,6 +8,7 @@ use super::{
     clients::Output,
     errors::{BadRecords, Fault, Stage},
     pipeline::{Encoded, Outcome, Pipeline},
+    resync::SnapshotKeeper,
 };
 use crate::{
     bugs::Bug,
@@ -45,6 +46,8 @@ struct Source<'a> {
     unacknowledged_bytes: usize,
     rules: TopicRules,
     known_topics: BTreeSet<Arc<str>>,
+    /// The topics of the last poll's tolerated records, before the transformations.
+    lossy_topics: BTreeSet<Arc<str>>,
 }
 
 /// The outcome of a poll.
@@ -73,10 +76,13 @@ pub async fn run(
         unacknowledged_bytes: 0,
         rules: TopicRules::of(settings)?,
         known_topics: BTreeSet::new(),
+        lossy_topics: BTreeSet::new(),
     };
+    let mut snapshots = SnapshotKeeper::new(run, resolved).await?;
     let began = Instant::now();
     let mut last = Sent::default();
     loop {
+        snapshots.before_poll(task.as_mut());
         let Sent { progress, offsets, error } = last;
         let progress = Vec::from_iter(progress);
         let has_progress = error.is_none() && !offsets.is_empty();
@@ -111,7 +117,13 @@ pub async fn run(
         if records.is_empty() && began.elapsed() >= IDLE {
             run.confirm_progress();
         }
+
+        let events = task.take_snapshot_events();
+        snapshots.before_send(&events).await?;
         last = source.send(records, task.take_offset()).await?;
+        let events = if last.error.is_none() { &events[..] } else { &[] };
+        snapshots.after_send(events, &std::mem::take(&mut source.lossy_topics)).await?;
+
         // A source that always has records must not keep the thread.
         tokio::task::yield_now().await;
     }
@@ -179,6 +191,7 @@ impl Source<'_> {
         partition: &Position,
         offset: Option<&Position>,
     ) -> Result<Option<Arc<str>>> {
+        let topic = record.topic.clone();
         let fault = match self.pipeline.encode(self.run, record).await? {
             Outcome::Passed(record) if size(&record) <= self.record_bytes_max => {
                 self.unacknowledged_bytes += size(&record);
@@ -200,9 +213,9 @@ impl Source<'_> {
             }
             Outcome::Bad(fault) => fault,
         };
-        self.bad_records
-            .admit(self.run, &serde_json::json!([partition, offset]).to_string(), &fault)
-            .map(|()| None)
+        self.bad_records.admit(self.run, &serde_json::json!([partition, offset]).to_string(), &fault)?;
+        self.lossy_topics.insert(topic);
+        Ok(None)
     }
 
     async fn create_topic(&mut self, topic: &Arc<str>) -> Result<()> {

@@ -210,8 +210,6 @@ impl Copies for TableTask {
                 return Err(Error::Restart("the scan of the table was interrupted".to_owned()));
             }
         };
-        // A row does not say which topic it is from.
-        let has_one_topic = self.writer()?.progress.recreated == 0;
 
         let mut rows = Vec::new();
         while rows.len() < PAGE_ROWS {
@@ -223,7 +221,6 @@ impl Copies for TableTask {
                 rows.push(StoredRow {
                     id: row_id(row.id),
                     key: self.describe_key(topic, &row.key).await?,
-                    is_from_topic: row.has_record && has_one_topic,
                     writer: row.writer,
                 });
             }

@@ -53,13 +53,8 @@ async fn a_scan_finds_the_rows_of_a_former_key_and_of_other_engines() {
         }
 
         listed.sort_by_key(|row| row.key.clone());
-        let keys = listed.iter().map(|row| (str::from_utf8(&row.key).unwrap(), row.has_record));
-        let wanted = [
-            (r#"{"id":1}"#, true),
-            (r#"{"id":2}"#, true),
-            (r#"{"uid":"a"}"#, true),
-            (r#"{"uid":"x"}"#, false),
-        ];
+        let keys = listed.iter().map(|row| str::from_utf8(&row.key).unwrap());
+        let wanted = [r#"{"id":1}"#, r#"{"id":2}"#, r#"{"uid":"a"}"#, r#"{"uid":"x"}"#];
         assert_eq!(Vec::from_iter(keys), wanted);
 
         writer.commit_without(&[0, 1, 3].map(|at| listed[at].id)).await.unwrap();

@@ -1,0 +1,366 @@
+//! The engines against a table, a topic and a copy in memory. Around each of their calls the application writes, the
+//! source publishes, and a task for each partition applies, commits or repeats its records.
+
+use super::*;
+use crate::bugs::{ACTIVE, Bug};
+use klamm_connect_api::Origin;
+use klamm_connect_client::{CopyState, DifferenceKind, VerifyState};
+use klamm_connect_core::{Data, Record, Value};
+use parking_lot::{Mutex, MutexGuard};
+use std::collections::{BTreeSet, VecDeque};
+
+const TOPIC: &str = "t";
+/// The application changes only the keys below this.
+const BUSY_KEYS: u64 = 24;
+const QUIET_KEYS: Range<u8> = 50..55;
+const STRANGER: u8 = 100;
+
+#[derive(Clone, Copy)]
+struct Change {
+    key: u8,
+    value: Option<i64>,
+    author: Author,
+}
+
+#[derive(Default)]
+struct Partition {
+    log: Vec<Change>,
+    start: usize,
+    applied: usize,
+    committed: usize,
+}
+
+#[derive(Default)]
+struct World {
+    random: u64,
+    /// The chances of a write in each step, and of a kill in each call, in percent.
+    load: u64,
+    kills: u64,
+    table: BTreeMap<u8, i64>,
+    writes: usize,
+    unpublished: VecDeque<Change>,
+    partitions: [Partition; 3],
+    copy: BTreeMap<u8, i64>,
+    locked: BTreeSet<u8>,
+    spans: Spans,
+    /// The writes that the source's reader has seen.
+    seen: usize,
+}
+
+impl World {
+    fn new(seed: u64) -> Self {
+        let mut world = Self { random: seed, ..Self::default() };
+        world.load = [5, 20, 40][world.roll(3) as usize];
+
+        (0..BUSY_KEYS as u8).step_by(2).chain(QUIET_KEYS).for_each(|key| world.write(key, true));
+        world.drain();
+        world
+    }
+
+    fn roll(&mut self, count: u64) -> u64 {
+        self.random =
+            self.random.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
+        (self.random >> 33) % count
+    }
+
+    fn write(&mut self, key: u8, exists: bool) {
+        self.writes += 1;
+        let value = exists.then_some(self.writes as i64);
+        let change = Change { key, value, author: Author::Source };
+
+        apply(&mut self.table, change);
+        self.unpublished.push_back(change);
+    }
+
+    fn publish(&mut self, change: Change) {
+        self.partitions[usize::from(change.key % 3)].log.push(change);
+    }
+
+    fn publish_all(&mut self) {
+        while let Some(change) = self.unpublished.pop_front() {
+            self.publish(change);
+        }
+    }
+
+    fn step(&mut self) {
+        if self.roll(100) < self.load {
+            let key = self.roll(BUSY_KEYS) as u8;
+            let exists = !self.table.contains_key(&key) || self.roll(2) == 0;
+            self.write(key, exists);
+        }
+        if self.roll(2) == 0 {
+            self.publish_all();
+        }
+
+        let action = self.roll(40);
+        let index = self.roll(3) as usize;
+        let partition = &mut self.partitions[index];
+        match (action, partition.log.get(partition.applied).copied()) {
+            (0, _) => partition.applied = partition.committed,
+            (1..6, _) => partition.committed = partition.applied,
+            (_, Some(change)) if !self.locked.contains(&change.key) => {
+                apply(&mut self.copy, change);
+                partition.applied += 1;
+            }
+            _ => {}
+        }
+    }
+
+    fn drain(&mut self) {
+        self.publish_all();
+        for partition in &mut self.partitions {
+            partition.log[partition.applied..].iter().for_each(|change| apply(&mut self.copy, *change));
+            partition.applied = partition.log.len();
+            partition.committed = partition.applied;
+        }
+    }
+
+    fn offsets(&self, of: impl Fn(&Partition) -> usize) -> Offsets {
+        self.partitions.iter().zip(0..).map(|(one, index)| ((TOPIC.into(), index), of(one) as i64)).collect()
+    }
+
+    fn snapshot(&mut self) -> Proof {
+        let from = self.offsets(|one| one.log.len());
+        for key in Vec::from_iter(self.table.keys().copied()) {
+            self.step();
+            self.publish_all();
+            if let Some(value) = self.table.get(&key).copied() {
+                self.publish(Change { key, value: Some(value), author: Author::Source });
+            }
+        }
+
+        self.drain();
+        Proof { from, to: self.offsets(|one| one.log.len()) }
+    }
+}
+
+fn apply(rows: &mut BTreeMap<u8, i64>, change: Change) {
+    match change.value {
+        Some(value) => rows.insert(change.key, value),
+        None => rows.remove(&change.key),
+    };
+}
+
+fn record(key: u8, value: Option<i64>) -> SinkRecord {
+    let key = Data::schemaless(Value::Int16(key.into()));
+    let value = Data::schemaless(value.map_or(Value::Null, Value::Int64));
+    SinkRecord { record: Record { key, value, ..Record::default() }, origin: Origin::default() }
+}
+
+fn first_after(cursor: Option<&str>) -> u8 {
+    cursor.map_or(0, |key| key.parse::<u8>().unwrap() + 1)
+}
+
+struct Handle<'a>(&'a Mutex<World>);
+
+impl Handle<'_> {
+    fn call(&self) -> Result<MutexGuard<'_, World>> {
+        let mut world = self.0.lock();
+        for _ in 0..world.roll(6) {
+            world.step();
+        }
+
+        if world.roll(100) < world.kills {
+            world.locked.clear();
+            let kind = if world.roll(2) == 0 { Error::Restart } else { Error::Retriable };
+            return Err(kind("killed".to_owned()));
+        }
+        Ok(world)
+    }
+}
+
+#[async_trait]
+impl Site for Handle<'_> {
+    async fn bounds(&mut self) -> Result<Spans> {
+        let world = self.call()?;
+        let spans = world.partitions.iter().map(|one| one.start as i64..one.log.len() as i64);
+        Ok(spans.zip(0..).map(|(span, index)| ((TOPIC.into(), index), span)).collect())
+    }
+
+    async fn committed(&mut self) -> Result<Offsets> {
+        Ok(self.call()?.offsets(|one| one.committed))
+    }
+
+    fn seek(&mut self, spans: Spans) {
+        self.0.lock().spans = spans;
+    }
+
+    async fn read(&mut self) -> Result<Option<Batch>> {
+        let mut world = self.call()?;
+        let Some(((_, index), span)) = world.spans.pop_first() else { return Ok(None) };
+
+        let partition = &world.partitions[index as usize];
+        let changes =
+            partition.log[..span.end as usize].iter().skip(partition.start.max(span.start as usize));
+        let (records, authors) = changes.map(|one| (record(one.key, one.value), one.author)).unzip();
+        Ok(Some(Batch { records, authors, rejected: None }))
+    }
+
+    async fn look_up(&mut self, records: &[SinkRecord], _: Depth) -> Result<Vec<Lookup>> {
+        let world = self.call()?;
+        let look_up = |SinkRecord { record, .. }: &SinkRecord| {
+            let Value::Int16(key) = record.key.value else { unreachable!() };
+            let stored = world.copy.get(&(key as u8));
+            let row = stored.map(|_| RowId(vec![key as u8]));
+            let key = key.to_string();
+
+            let Value::Int64(value) = record.value.value else { return Lookup::Delete { key, row } };
+            let differing = Vec::from_iter(stored.filter(|one| **one != value).map(|_| "n".to_owned()));
+            Lookup::Upsert { key, row, differing }
+        };
+        Ok(records.iter().map(look_up).collect())
+    }
+
+    async fn scan(&mut self, after: Option<&str>) -> Result<Page<StoredRow>> {
+        let first = first_after(after);
+        let row = |key: u8| StoredRow { id: RowId(vec![key]), key: key.to_string(), writer: None };
+
+        let rows = Vec::from_iter(self.call()?.copy.range(first..).take(10).map(|(key, _)| row(*key)));
+        Ok(Page { next: rows.last().map(|row| row.key.clone()), rows })
+    }
+
+    async fn lock(&mut self, rows: &[RowId]) -> Result<Vec<RowId>> {
+        let mut world = self.call()?;
+        let found = Vec::from_iter(rows.iter().filter(|row| world.copy.contains_key(&row.0[0])).cloned());
+
+        world.locked = found.iter().map(|row| row.0[0]).collect();
+        Ok(found)
+    }
+
+    async fn delete(&mut self, rows: &[RowId]) -> Result<()> {
+        let mut world = self.call()?;
+        let locked = std::mem::take(&mut world.locked);
+
+        for key in rows.iter().map(|row| row.0[0]) {
+            assert!(locked.contains(&key));
+            if world.copy.remove(&key).as_ref() == world.table.get(&key) {
+                return Err(Error::Unexpected(format!("the live row {key} is deleted")));
+            }
+        }
+        Ok(())
+    }
+}
+
+#[async_trait]
+impl SourceRows for Handle<'_> {
+    async fn read_range(&mut self, after: Option<&str>) -> Result<Page<SinkRecord>> {
+        let mut world = self.call()?;
+        world.seen = world.writes;
+
+        let rows = world.table.range(first_after(after)..).take(4);
+        let next = rows.clone().last().map(|(key, _)| key.to_string());
+        Ok(Page { rows: rows.map(|(key, value)| record(*key, Some(*value))).collect(), next })
+    }
+
+    async fn is_published(&mut self) -> Result<bool> {
+        let world = self.call()?;
+        Ok(world.writes - world.unpublished.len() >= world.seen)
+    }
+}
+
+fn scope() -> Scope {
+    Scope { topic: TOPIC.into(), writer: None, doubts: Vec::new(), rows_max: 1000 }
+}
+
+fn require(holds: bool, claim: &str) -> Result<()> {
+    if holds { Ok(()) } else { Err(Error::Unexpected(format!("not true: {claim}"))) }
+}
+
+async fn repair_through_kills(
+    world: &Mutex<World>,
+    proof: &Proof,
+    consent: Option<Consent>,
+) -> Result<CopyState> {
+    world.lock().kills = 1;
+    loop {
+        match repair(&mut Handle(world), &scope(), proof, consent).await {
+            Err(Error::Restart(_) | Error::Retriable(_)) => {}
+            outcome => return Ok(outcome?.0.state),
+        }
+    }
+}
+
+async fn check_resync(seed: u64) -> Result<()> {
+    let mut world = World::new(seed);
+    let [has_shard, has_stranger, expires] = [0, 1, 2].map(|case| seed % 8 == case);
+    if has_shard {
+        world.publish(Change { key: STRANGER, value: Some(0), author: Author::Other });
+    } else if has_stranger {
+        world.copy.insert(STRANGER, 0);
+    }
+
+    // These deletes have no events.
+    world.table.retain(|key, _| *key > QUIET_KEYS.start || key.is_multiple_of(8));
+    let proof = world.snapshot();
+    if expires {
+        world.partitions[0].start = world.partitions[0].committed;
+    }
+    let world = Mutex::new(world);
+
+    if has_shard || has_stranger {
+        require(repair_through_kills(&world, &proof, None).await? == CopyState::Waiting, "it waits")?;
+        require(world.lock().copy.contains_key(&QUIET_KEYS.start), "it deletes nothing while it waits")?;
+    }
+    let consent = (has_shard || has_stranger || expires).then_some(Consent::Delete);
+    let outcome = repair_through_kills(&world, &proof, consent).await;
+    if expires {
+        return require(matches!(outcome, Err(Error::Fatal(_))), "an expired snapshot proves nothing");
+    }
+    require(outcome? == CopyState::Done, "it ends")?;
+
+    let mut world = world.into_inner();
+    world.drain();
+    require(world.copy.remove(&STRANGER).is_some() == has_shard, "a shard keeps its rows")?;
+    require(world.copy == world.table, "the copy equals its table")
+}
+
+async fn check_verify(seed: u64) -> Result<()> {
+    let mut world = World::new(seed);
+    (0..30).for_each(|_| world.step());
+
+    let mut expected = Vec::new();
+    if seed.is_multiple_of(2) {
+        world.copy.remove(&50);
+        world.copy.extend([(51, -1), (STRANGER, 0)]);
+        expected = vec![
+            (DifferenceKind::Missing, "50"),
+            (DifferenceKind::Changed, "51"),
+            (DifferenceKind::Extra, "100"),
+        ];
+    }
+
+    let world = Mutex::new(world);
+    let scope = Scope { doubts: Vec::from_iter(seed.is_multiple_of(3).then_some(Doubt::Polling)), ..scope() };
+    let report = verify(&mut Handle(&world), &mut Handle(&world), &scope, &[]).await?;
+    let found = Vec::from_iter(report.differences.iter().map(|one| (one.kind, one.key.as_str())));
+
+    require(found == expected, &format!("{found:?} are the differences"))?;
+    require((report.state == VerifyState::Equal) == expected.is_empty(), "the state agrees")
+}
+
+async fn first_failure() -> Option<(u64, Error)> {
+    let seeds = std::env::var("KLAMM_WORKER_SEEDS").map_or(400, |seeds| seeds.parse().unwrap());
+    for seed in 0..seeds {
+        if let Err(error) = check_resync(seed).await.and(check_verify(seed).await) {
+            return Some((seed, error));
+        }
+    }
+    None
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_resync_deletes_only_dead_rows_and_verify_finds_only_wrong_ones() {
+    assert_eq!(first_failure().await, None);
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_simulation_catches_each_seeded_bug() {
+    use Bug::*;
+
+    for bug in [DeleteWithoutLastLook, LookUpUncommittedOnce, IgnoreExpiry, ClaimAllRows, BlameChangedRow] {
+        ACTIVE.set(Some(bug));
+        let failure = first_failure().await;
+        ACTIVE.set(None);
+        assert!(failure.is_some(), "{bug:?}");
+    }
+}

@@ -1,0 +1,62 @@
+//! Resync and verify (docs/internals/resync.md). The REST API, source tasks and sink tasks meet only in [`notes`].
+
+mod engine;
+mod marks;
+pub mod notes;
+mod rows;
+mod sink;
+mod site;
+mod source;
+
+pub use engine::Consent;
+pub(super) use {sink::CopyKeeper, source::SnapshotKeeper};
+
+use super::Subscription;
+use crate::worker::Worker;
+use klamm_connect_api::{Direction, SourceTable};
+use klamm_connect_core::{DataError, Settings};
+use klamm_connect_transforms::Course;
+use klamm_types::Str;
+use std::collections::BTreeSet;
+
+/// Fails with the reason why a table has no copies that could be checked.
+pub fn course_of(source: &Settings, table: &SourceTable) -> Result<Course, DataError> {
+    let course = Course::of(source, &table.topic)?;
+    table.obstacle.clone().map_or(Ok(course), |obstacle| Err(DataError(obstacle)))
+}
+
+/// The sink connectors of the cluster.
+pub struct Sinks(Vec<Subscriber>);
+
+struct Subscriber {
+    name: String,
+    subscription: Subscription,
+    keeps_copies: bool,
+}
+
+impl Sinks {
+    pub fn of(worker: &Worker) -> Self {
+        let connectors = worker.configs.read().connectors().clone();
+        let sinks = connectors.into_iter().filter_map(|(name, config)| {
+            let plugin =
+                worker.plugins.of(&config).ok().filter(|one| one.about().direction == Direction::Sink)?;
+            let subscription = Subscription::of(&worker.settings.providers.resolve(&config).0).ok()?;
+            Some(Subscriber { name, subscription, keeps_copies: plugin.keeps_copies() })
+        });
+        Self(sinks.collect())
+    }
+
+    fn reading(&self, topic: &str) -> impl Iterator<Item = &Subscriber> {
+        let topic = Str::from(topic);
+        self.0.iter().filter(move |sink| sink.subscription.includes(&topic, false).unwrap_or(false))
+    }
+
+    pub fn with_copy_of(&self, topic: &str) -> BTreeSet<String> {
+        self.reading(topic).filter(|sink| sink.keeps_copies).map(|sink| sink.name.clone()).collect()
+    }
+
+    /// True if the topic has sinks, and a resync reaches all of them.
+    fn are_all_copies(&self, topic: &str) -> bool {
+        self.reading(topic).next().is_some() && self.reading(topic).all(|sink| sink.keeps_copies)
+    }
+}

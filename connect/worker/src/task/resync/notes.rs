@@ -1,0 +1,242 @@
+//! The stored state of resync and verify, among the notes of the offset store.
+//!
+//! The store has no conditional write, so each kind of note has one writer: the REST API, the source's task, or the
+//! sink's task with partition 0. An answer has the id of its question.
+
+use super::{Consent, marks::Mark};
+use crate::worker::Worker;
+use klamm_connect_api::{Notes, Position, Result, SourceTable};
+use klamm_connect_client::{CopyResync, Verification};
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
+use tokio::{sync::Semaphore, time::Instant};
+
+const KIND: &str = "resync";
+const CONTENT: &str = "content";
+
+pub const REFRESH_INTERVAL: Duration = Duration::from_millis(500);
+const VERIFICATIONS_MAX: usize = 4;
+
+/// The subject of a note. `sink` is empty for a table of the source itself, and `table` too for the whole source.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Place {
+    pub source: String,
+    pub table: String,
+    pub sink: String,
+}
+
+impl Place {
+    pub fn new(source: &str, table: &str) -> Self {
+        Self { source: source.to_owned(), table: table.to_owned(), sink: String::new() }
+    }
+
+    pub fn in_sink(&self, sink: &str) -> Self {
+        Self { sink: sink.to_owned(), ..self.clone() }
+    }
+
+    fn key(&self, kind: &str) -> Arc<Position> {
+        let fields = [(KIND, kind), ("source", &self.source), ("table", &self.table), ("sink", &self.sink)];
+        Arc::new(fields.into_iter().map(|(name, value)| (name.to_owned(), json!(value))).collect())
+    }
+}
+
+/// A user's request for a snapshot or a comparison.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Request {
+    pub id: String,
+    pub table: SourceTable,
+    /// After the source's transformations.
+    pub topic: String,
+    pub rate: Option<u32>,
+}
+
+/// The last snapshot of a table.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Snapshot {
+    pub id: String,
+    /// The last request before it began.
+    pub request: Option<String>,
+    pub table: SourceTable,
+    pub topic: String,
+    pub drops_deletes: bool,
+    pub cause: String,
+    /// The id of the last snapshot that may have come from another database than the records before it.
+    pub database: Option<String>,
+    pub has_missed_deletes: bool,
+    pub from: Mark,
+    pub to: Option<Mark>,
+    /// The sinks that existed at its end.
+    pub sinks: BTreeSet<String>,
+    pub failure: Option<String>,
+}
+
+impl Snapshot {
+    pub fn is_running(&self) -> bool {
+        self.to.is_none() && self.failure.is_none()
+    }
+}
+
+/// The state of a copy after a snapshot.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Repair {
+    pub id: String,
+    pub consent: Option<Consent>,
+    pub report: CopyResync,
+    /// These two outlast the snapshot. Otherwise the next one would delete the rows that this one has kept.
+    pub has_kept_rows: bool,
+    /// The [`Snapshot::database`] whose rows the copy is known to have.
+    pub database: Option<String>,
+}
+
+#[derive(Clone, Serialize, Deserialize)]
+pub enum Note {
+    Request(Request),
+    Snapshot(Box<Snapshot>),
+    Consent {
+        id: String,
+        consent: Consent,
+    },
+    Repair(Repair),
+    Verification(Verification),
+    /// The values that have acted, with the latest at the end.
+    Annotations(Vec<String>),
+}
+
+impl Note {
+    fn kind(&self) -> &'static str {
+        match self {
+            Self::Request(_) => "request",
+            Self::Snapshot(_) => "snapshot",
+            Self::Consent { .. } => "consent",
+            Self::Repair(_) => "repair",
+            Self::Verification(_) => "verification",
+            Self::Annotations(_) => "annotations",
+        }
+    }
+}
+
+/// All notes at one time.
+#[derive(Default)]
+pub struct Board {
+    /// One for a sink asks for a comparison.
+    pub requests: BTreeMap<Place, Request>,
+    pub snapshots: BTreeMap<Place, Snapshot>,
+    consents: BTreeMap<Place, (String, Consent)>,
+    pub repairs: BTreeMap<Place, Repair>,
+    verifications: BTreeMap<Place, Verification>,
+    pub annotations: BTreeMap<String, Vec<String>>,
+}
+
+impl Board {
+    fn add(&mut self, place: Place, note: Note) {
+        match note {
+            Note::Request(request) => drop(self.requests.insert(place, request)),
+            Note::Snapshot(snapshot) => drop(self.snapshots.insert(place, *snapshot)),
+            Note::Consent { id, consent } => drop(self.consents.insert(place, (id, consent))),
+            Note::Repair(repair) => drop(self.repairs.insert(place, repair)),
+            Note::Verification(report) => drop(self.verifications.insert(place, report)),
+            Note::Annotations(values) => drop(self.annotations.insert(place.source, values)),
+        }
+    }
+
+    /// The tables of a source that have had a resync.
+    pub fn tables_of(&self, source: &str) -> BTreeSet<&Place> {
+        let all = self.requests.keys().chain(self.snapshots.keys());
+        all.filter(|place| place.source == source && place.sink.is_empty()).collect()
+    }
+
+    /// Returns the request for a snapshot, unless one has begun since.
+    pub fn open_request(&self, table: &Place) -> Option<&Request> {
+        let served = self.snapshots.get(table).and_then(|snapshot| snapshot.request.as_ref());
+        self.requests.get(table).filter(|request| Some(&request.id) != served)
+    }
+
+    pub fn consent(&self, copy: &Place, snapshot: &str) -> Option<Consent> {
+        self.consents.get(copy).filter(|(id, _)| id == snapshot).map(|(_, consent)| *consent)
+    }
+
+    /// Returns the report of a copy, unless it is about another snapshot or another consent.
+    pub fn report(&self, copy: &Place, snapshot: &str) -> Option<&CopyResync> {
+        let repair = self.repairs.get(copy)?;
+        (repair.id == snapshot && repair.consent == self.consent(copy, snapshot)).then_some(&repair.report)
+    }
+
+    /// Returns the answer to the last request for a comparison.
+    pub fn verification(&self, copy: &Place) -> Option<&Verification> {
+        let request = self.requests.get(copy)?;
+        self.verifications.get(copy).filter(|report| report.id == request.id)
+    }
+}
+
+/// The part of a worker that all resyncs share.
+pub struct Resyncs {
+    /// Hundreds of tasks ask for it.
+    cached: parking_lot::Mutex<Option<(Instant, Arc<Board>)>>,
+    /// Each has a connection to its source.
+    pub(super) verifications: Semaphore,
+}
+
+impl Default for Resyncs {
+    fn default() -> Self {
+        Self { cached: parking_lot::Mutex::default(), verifications: Semaphore::new(VERIFICATIONS_MAX) }
+    }
+}
+
+/// A note that this version cannot read is left out, and so proves nothing.
+fn parse_all(worker: &Worker) -> Vec<(Place, Note)> {
+    let parse = |(key, note): (&Position, &Position)| {
+        let content = key.get(KIND).and(note.get(CONTENT))?.as_str()?;
+        Some((serde_json::from_value(key.clone().into()).ok()?, serde_json::from_str(content).ok()?))
+    };
+    worker.offsets.table.read().of(Notes::OWNER).filter_map(parse).collect()
+}
+
+/// It has this worker's own writes, and may lack the latest of others.
+pub fn read(worker: &Worker) -> Arc<Board> {
+    let mut cached = worker.resyncs.cached.lock();
+    cached.take_if(|(read_at, _)| read_at.elapsed() >= REFRESH_INTERVAL);
+
+    let (_, board) = cached.get_or_insert_with(|| {
+        let mut board = Board::default();
+        parse_all(worker).into_iter().for_each(|(place, note)| board.add(place, note));
+        (Instant::now(), Arc::new(board))
+    });
+    board.clone()
+}
+
+/// The next [`read`] has all that any worker has written before this call.
+pub async fn catch_up(worker: &Worker) -> Result<()> {
+    worker.offsets.table.catch_up().await?;
+    worker.resyncs.cached.lock().take();
+    Ok(())
+}
+
+pub async fn write(worker: &Worker, notes: &[(Place, Note)]) -> Result<()> {
+    // Notes are flat, so the content is a text of JSON.
+    let entries = Vec::from_iter(notes.iter().map(|(place, note)| {
+        let content = Position::from_iter([(CONTENT.to_owned(), json!(note).to_string().into())]);
+        (place.key(note.kind()), Some(content))
+    }));
+
+    worker.offsets.put(Notes::OWNER, &entries).await?;
+    catch_up(worker).await
+}
+
+/// Withdraws what users have asked of a deleted connector. The facts stay, as its offsets and its copies do.
+pub async fn forget(worker: &Worker, connector: &str) -> Result<()> {
+    catch_up(worker).await?;
+
+    let mut removals = Vec::new();
+    for (place, note) in parse_all(worker) {
+        let is_fact = matches!(note, Note::Snapshot(_) | Note::Repair(_) | Note::Annotations(_));
+        if !is_fact && (place.source == connector || place.sink == connector) {
+            removals.push((place.key(note.kind()), None));
+        }
+    }
+    worker.offsets.put(Notes::OWNER, &removals).await
+}

@@ -1,0 +1,461 @@
+//! Runs the resyncs and comparisons of a sink task beside its loop, from one join of the group to the next.
+//!
+//! The task with partition 0 of a topic does the work, one table at a time. All tasks commit each second meanwhile,
+//! because the group's offsets tell what the copy has. An error ends only that work, unless the task has lost its
+//! state.
+
+use super::{
+    course_of,
+    engine::{self, Consent, Doubt, Proof, Scope},
+    notes::{self, Board, Note, Place, REFRESH_INTERVAL, Repair, Request, Snapshot},
+    rows::TableRows,
+    site::{self, Target, TaskSite, copies},
+};
+use crate::{
+    job::Run,
+    settings::clients::error,
+    task::{Subscription, sink::SharedTask},
+    worker::Resolved,
+};
+use klamm_connect_api::{CopyTable, Deletes, Direction, Error, Result, SourceTable, TopicPartition};
+use klamm_connect_client::{CopyResync, CopyState, Verification, VerifyState};
+use klamm_connect_core::DataError;
+use klamm_connect_transforms::Course;
+use klamm_types::Str;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    future::pending,
+    sync::atomic::{AtomicBool, Ordering::Relaxed},
+    time::Duration,
+};
+use tokio::time::sleep;
+
+/// A row takes about five bytes, so this allows the sets of rows two fifths of the worker's memory limit.
+const WORK_BYTES_PER_ROW: usize = 3;
+const RETRY_PAUSE: Duration = Duration::from_secs(5);
+/// After this many interruptions in a row, a resync fails a health check, and goes on trying.
+const QUIET_ATTEMPTS: u32 = 3;
+
+pub struct CopyKeeper<'a> {
+    run: &'a Run,
+    resolved: &'a Resolved,
+    task: &'a SharedTask,
+    /// The assigned topics, each with true if this task has its partition 0.
+    topics: BTreeMap<String, bool>,
+    has_work: AtomicBool,
+    /// The names of the tables that the sink's topics were found to feed.
+    tables: parking_lot::Mutex<BTreeMap<Str, String>>,
+}
+
+fn is_due(board: &Board, copy: &Place, snapshot: &Snapshot) -> bool {
+    snapshot.to.is_some() && board.report(copy, &snapshot.id).is_none_or(|report| report.state.is_running())
+}
+
+fn subject(copy: &Place) -> String {
+    format!("resync of {} from {}", copy.table, copy.source)
+}
+
+impl<'a> CopyKeeper<'a> {
+    pub fn new(
+        run: &'a Run,
+        resolved: &'a Resolved,
+        task: &'a SharedTask,
+        partitions: &[TopicPartition],
+    ) -> Self {
+        let mut topics = BTreeMap::new();
+        for (topic, index) in partitions {
+            *topics.entry(topic.to_string()).or_default() |= *index == 0;
+        }
+        Self { run, resolved, task, topics, has_work: AtomicBool::new(false), tables: Default::default() }
+    }
+
+    pub fn wants_commits(&self) -> bool {
+        self.has_work.load(Relaxed)
+    }
+
+    /// Returns only if the task must restart. It may be dropped whenever it does not hold the task.
+    pub async fn run(&self) -> Error {
+        if !self.resolved.plugin.keeps_copies() || self.topics.is_empty() {
+            return pending().await;
+        }
+
+        tokio::select! {
+            error = self.watch() => error,
+            error = self.work() => error,
+        }
+    }
+
+    fn snapshots<'b>(&self, board: &'b Board) -> Vec<(Place, &'b Snapshot)> {
+        let own = board.snapshots.iter().filter(|(_, snapshot)| self.topics.contains_key(&snapshot.topic));
+        own.map(|(table, snapshot)| (table.in_sink(&self.run.job.connector), snapshot)).collect()
+    }
+
+    fn requests<'b>(&self, board: &'b Board) -> Vec<(&'b Place, &'b Request)> {
+        let own = board.requests.iter().filter(|(copy, _)| copy.sink == self.run.job.connector);
+        own.filter(|(_, request)| self.topics.contains_key(&request.topic)).collect()
+    }
+
+    /// Follows the notes while the work, which may be another task's, goes on.
+    async fn watch(&self) -> Error {
+        let mut known: Option<BTreeSet<(String, String)>> = None;
+        loop {
+            let board = notes::read(&self.run.worker);
+            let mut has_work = false;
+            let mut clean = BTreeSet::new();
+
+            for (copy, snapshot) in self.snapshots(&board) {
+                has_work |= is_due(&board, &copy, snapshot);
+                let report = board.report(&copy, &snapshot.id);
+                if report.is_some_and(|report| matches!(report.state, CopyState::Done | CopyState::Kept)) {
+                    clean.insert((snapshot.topic.clone(), snapshot.id.clone()));
+                }
+                self.show(&copy, snapshot, report);
+            }
+            for (copy, request) in self.requests(&board) {
+                let report = board.verification(copy);
+                has_work |= report.is_none();
+                if report.is_some_and(|report| report.state == VerifyState::Equal) {
+                    clean.insert((request.topic.clone(), request.id.clone()));
+                }
+            }
+            self.has_work.store(has_work, Relaxed);
+
+            let news = Vec::from_iter(clean.difference(known.as_ref().unwrap_or(&clean)).cloned());
+            for news in news {
+                if self.topics[&news.0] {
+                    continue;
+                }
+                match self.clear_notices(&news.0).await {
+                    Err(error @ Error::Restart(_)) => return error,
+                    Err(Error::Retriable(_)) => _ = clean.remove(&news),
+                    _ => {}
+                }
+            }
+            known = Some(clean);
+            sleep(REFRESH_INTERVAL).await;
+        }
+    }
+
+    /// A sink that is newer than the snapshot repairs what it can, but nobody has asked it to.
+    fn show(&self, copy: &Place, snapshot: &Snapshot, report: Option<&CopyResync>) {
+        let Place { source, table, sink } = copy;
+        let remarks = &self.resolved.context.remarks;
+        let is_shown = self.topics[&snapshot.topic]
+            && snapshot.sinks.contains(sink)
+            && self.run.worker.configs.read().connectors().contains_key(source);
+        let Some(report) = report.filter(|_| is_shown) else { return remarks.withdraw(&subject(copy)) };
+
+        let command = format!("klamm connect resync {source} {table}");
+        let remedy = match report.state {
+            CopyState::Waiting => format!(
+                "`{command}` shows the rows. Add `--execute --delete-in {sink}` to delete them, or `--keep` to keep \
+                 them."
+            ),
+            CopyState::Failed => {
+                format!("Remove the cause, and run `{command} --execute`, or give up with `--keep`.")
+            }
+            CopyState::Running if !report.reasons.is_empty() => {
+                "It keeps trying. Remove the cause.".to_owned()
+            }
+            _ => return remarks.withdraw(&subject(copy)),
+        };
+        remarks.notify(&subject(copy), format!("the resync of {table} is not complete: {report}"), remedy);
+    }
+
+    async fn work(&self) -> Error {
+        let mut attempts = BTreeMap::new();
+        loop {
+            sleep(REFRESH_INTERVAL).await;
+            match self.work_once(&mut attempts).await {
+                Err(error @ (Error::Restart(_) | Error::Unexpected(_))) => return error,
+                // The notes cannot be stored. The task's own calls show an outage of the brokers.
+                Err(error) => {
+                    tracing::warn!(%error, "a resync or a comparison will be repeated");
+                    sleep(RETRY_PAUSE).await;
+                }
+                Ok(()) => {}
+            }
+        }
+    }
+
+    async fn work_once(&self, attempts: &mut BTreeMap<Place, u32>) -> Result<()> {
+        let board = notes::read(&self.run.worker);
+        let mut in_repair = BTreeSet::new();
+
+        for (copy, snapshot) in self.snapshots(&board) {
+            if self.topics[&snapshot.topic] && is_due(&board, &copy, snapshot) {
+                self.resync(&board, &copy, snapshot, attempts.entry(copy.clone()).or_default()).await?;
+                in_repair.insert(copy);
+            } else if snapshot.is_running() {
+                in_repair.insert(copy);
+            }
+        }
+        for (copy, request) in self.requests(&board) {
+            if self.topics[&request.topic] && board.verification(copy).is_none() && !in_repair.contains(copy)
+            {
+                return self.verify(&board, copy, request).await;
+            }
+        }
+        Ok(())
+    }
+
+    async fn resync(
+        &self,
+        board: &Board,
+        copy: &Place,
+        snapshot: &Snapshot,
+        attempts: &mut u32,
+    ) -> Result<()> {
+        let consent = board.consent(copy, &snapshot.id);
+        let is_wanted = |board: &Board| {
+            let current = board.snapshots.get(&copy.in_sink(""));
+            current.is_some_and(|one| one.id == snapshot.id) && board.consent(copy, &snapshot.id) == consent
+        };
+
+        let last = board.repairs.get(copy).cloned().unwrap_or_default();
+        let is_declined = consent == Some(Consent::Keep) && last.id == snapshot.id;
+        let mut repair = Repair { id: snapshot.id.clone(), consent, ..last };
+        if is_declined {
+            repair.report.state = CopyState::Kept;
+            repair.has_kept_rows = true;
+            return self.store(copy, Note::Repair(repair)).await;
+        }
+
+        let outcome = self.repair(copy, snapshot, &mut repair, &is_wanted).await;
+        if outcome == Ok(false) {
+            return Ok(());
+        }
+
+        let is_interrupted = matches!(outcome, Err(Error::Retriable(_) | Error::Restart(_)));
+        *attempts = if is_interrupted { *attempts + 1 } else { 0 };
+        if let Err(error) = &outcome {
+            let state = match error {
+                _ if is_interrupted => CopyState::Running,
+                Error::Data(_) => CopyState::Skipped,
+                _ => CopyState::Failed,
+            };
+            let reasons = vec![self.run.ledger.lock().shown(&error.to_string())];
+            repair.report = CopyResync { sink: copy.sink.clone(), state, reasons, ..CopyResync::default() };
+        }
+
+        if (!is_interrupted || *attempts >= QUIET_ATTEMPTS) && is_wanted(&notes::read(&self.run.worker)) {
+            tracing::info!(table = copy.table, "resync: {}", repair.report);
+            self.store(copy, Note::Repair(repair)).await?;
+        }
+        match outcome {
+            Err(error @ (Error::Restart(_) | Error::Unexpected(_))) => return Err(error),
+            Err(Error::Retriable(_)) => sleep(RETRY_PAUSE).await,
+            _ => {}
+        }
+        Ok(())
+    }
+
+    /// Returns false while the sink has not committed the whole snapshot.
+    async fn repair(
+        &self,
+        copy: &Place,
+        snapshot: &Snapshot,
+        repair: &mut Repair,
+        is_wanted: &(dyn Fn(&Board) -> bool + Sync),
+    ) -> Result<bool> {
+        let Snapshot { topic, from, to: Some(to), .. } = snapshot else { return Ok(false) };
+        let cluster = &self.resolved.context.cluster;
+        if !to.has_topic() {
+            return Err(DataError("the topic is newer than the snapshot".to_owned()).into());
+        }
+        if !from.is_intact(cluster, topic).await? || !to.is_intact(cluster, topic).await? {
+            return Err(Error::Fatal(format!("the topic {topic} was restored, cut or created again")));
+        }
+
+        let proof = Proof { from: from.offsets(topic), to: to.offsets(topic) };
+        if engine::lag(&site::committed(self.run, self.resolved).await?, &proof.to) > 0 {
+            return Ok(false);
+        }
+        if notes::read(&self.run.worker).report(copy, &snapshot.id).is_none() {
+            repair.report =
+                CopyResync { sink: copy.sink.clone(), state: CopyState::Running, ..Default::default() };
+            self.store(copy, Note::Repair(repair.clone())).await?;
+        }
+
+        let (target, scope) = self.survey(copy, &snapshot.table, topic, snapshot.drops_deletes).await?;
+        let mut site = TaskSite::new(self.run, self.resolved, self.task, target, is_wanted)?;
+        let (report, doubts) =
+            engine::repair(&mut site, &scope, &proof, repair.consent).await.map_err(not_skipped)?;
+
+        if report.state == CopyState::Done {
+            repair.database.clone_from(&snapshot.database);
+        }
+        let is_declined = report.state == CopyState::Kept && repair.consent == Some(Consent::Keep);
+        repair.has_kept_rows = is_declined || doubts.iter().any(Doubt::is_grave);
+        repair.report = CopyResync { sink: copy.sink.clone(), ..report };
+
+        // All live rows are right now. Rows that wait have their own notice.
+        self.clear_notices(topic).await.map(|()| true)
+    }
+
+    async fn verify(&self, board: &Board, copy: &Place, request: &Request) -> Result<()> {
+        let Ok(_turn) = self.run.worker.resyncs.verifications.try_acquire() else { return Ok(()) };
+
+        let outcome = self.compare(copy, request).await;
+        let report = outcome.clone().unwrap_or_else(|error| Verification {
+            state: if matches!(error, Error::Data(_)) { VerifyState::Skipped } else { VerifyState::Failed },
+            reasons: vec![self.run.ledger.lock().shown(&error.to_string())],
+            ..Verification::default()
+        });
+
+        // The user has repaired the copy in another way.
+        if let (VerifyState::Equal, Some(last)) = (report.state, board.repairs.get(copy))
+            && last.report.state != CopyState::Done
+        {
+            let repair = Repair {
+                report: CopyResync {
+                    sink: copy.sink.clone(),
+                    state: CopyState::Done,
+                    ..CopyResync::default()
+                },
+                has_kept_rows: false,
+                database: board
+                    .snapshots
+                    .get(&copy.in_sink(""))
+                    .and_then(|snapshot| snapshot.database.clone()),
+                ..last.clone()
+            };
+            self.store(copy, Note::Repair(repair)).await?;
+        }
+        self.store(copy, Note::Verification(Verification { id: request.id.clone(), ..report })).await?;
+
+        match outcome {
+            Err(error @ (Error::Restart(_) | Error::Unexpected(_))) => Err(error),
+            _ => Ok(()),
+        }
+    }
+
+    async fn compare(&self, copy: &Place, request: &Request) -> Result<Verification> {
+        let config = self.run.worker.configs.read().connectors().get(&copy.source).cloned();
+        let config = config.ok_or_else(|| Error::Fatal("the source was deleted".to_owned()))?;
+        let source = self.run.worker.resolve(&copy.source, &copy.source, &config)?;
+        self.run.ledger.lock().hide_secrets_of(&source.settings);
+
+        let course = course_of(&source.settings, &request.table)?;
+        let ignored =
+            [course.metadata, Course::of(&self.resolved.settings, &request.topic)?.metadata].concat();
+        let (target, scope) = self.survey(copy, &request.table, &request.topic, course.drops_deletes).await?;
+
+        let is_wanted = |board: &Board| board.requests.get(copy).is_some_and(|last| last.id == request.id);
+        let mut site = TaskSite::new(self.run, self.resolved, self.task, target, &is_wanted)?;
+        let mut rows = TableRows::open(self.run, &source, self.resolved, request).await?;
+        let report = engine::verify(&mut site, &mut rows, &scope, &ignored).await.map_err(not_skipped)?;
+
+        if report.state == VerifyState::Equal {
+            self.clear_notices(&request.topic).await?;
+        }
+        Ok(report)
+    }
+
+    /// Fails with [`Error::Data`] if the sink has no copy of the topic.
+    async fn describe(&self, topic: &str) -> Result<(Course, CopyTable)> {
+        let course = Course::of(&self.resolved.settings, topic)?;
+        let table = copies(&mut *self.task.lock().await)?.describe(&course.topic).await?;
+
+        Ok((course, table.ok_or_else(|| DataError("it has no table with one row for each key".to_owned()))?))
+    }
+
+    async fn survey(
+        &self,
+        copy: &Place,
+        source: &SourceTable,
+        topic: &str,
+        drops_deletes: bool,
+    ) -> Result<(Target, Scope)> {
+        let (course, table) = self.describe(topic).await?;
+        let topics = self.find_feeders(topic, &table).await?;
+
+        let mut doubts = Vec::from_iter(match &source.deletes {
+            Deletes::Sent => None,
+            Deletes::Unseen => Some(Doubt::Polling),
+            Deletes::Skipped(setting) => Some(Doubt::Archive(format!("the source has {setting}"))),
+        });
+        if drops_deletes || course.drops_deletes {
+            doubts.push(Doubt::Archive("an SMT drops or rewrites deletes".to_owned()));
+        } else if !table.applies_deletes {
+            doubts.push(Doubt::Archive("the sink does not apply deletes".to_owned()));
+        }
+        if topics.len() > 1 || self.has_other_source(&copy.source, topic) {
+            doubts.push(Doubt::OtherWriters);
+        }
+
+        let board = notes::read(&self.run.worker);
+        let last = board.repairs.get(copy).cloned().unwrap_or_default();
+        if board.snapshots.get(&copy.in_sink("")).is_some_and(|snapshot| snapshot.database != last.database) {
+            doubts.push(Doubt::OtherDatabase);
+        } else if last.has_kept_rows && !doubts.iter().any(Doubt::is_grave) {
+            doubts.push(Doubt::KeptBefore);
+        }
+
+        let rows_max = self.run.worker.memory.work_bytes() / WORK_BYTES_PER_ROW;
+        let target = Target { topics, routed: course.topic, table, writer: source.writer.clone() };
+        Ok((target, Scope { topic: topic.into(), writer: source.writer.clone(), doubts, rows_max }))
+    }
+
+    /// Returns `topic`, and the other topics that the sink writes to the same table.
+    async fn find_feeders(&self, topic: &str, table: &CopyTable) -> Result<Vec<Str>> {
+        let subscription = Subscription::of(&self.resolved.settings)?;
+        let metadata = self.resolved.context.cluster.metadata(subscription.names()).await.map_err(error)?;
+
+        let mut feeders = vec![Str::from(topic)];
+        for other in metadata.topics {
+            if other.name == topic || !subscription.includes(&other.name, other.internal)? {
+                continue;
+            }
+
+            if !self.tables.lock().contains_key(&other.name) {
+                match self.describe(&other.name).await {
+                    Err(Error::Data(_)) => continue,
+                    found => self.tables.lock().insert(other.name.clone(), found?.1.name),
+                };
+            }
+            if self.tables.lock()[&other.name] == table.name {
+                feeders.push(other.name);
+            }
+        }
+        Ok(feeders)
+    }
+
+    fn has_other_source(&self, source: &str, topic: &str) -> bool {
+        let worker = &self.run.worker;
+        let connectors = worker.configs.read().connectors().clone();
+
+        connectors.iter().any(|(name, config)| {
+            name != source
+                && worker.plugins.of(config).is_ok_and(|plugin| plugin.about().direction == Direction::Source)
+                && worker.statuses.read().topics.get(name).is_some_and(|topics| topics.contains(topic))
+        })
+    }
+
+    async fn clear_notices(&self, topic: &str) -> Result<()> {
+        let routed = Course::of(&self.resolved.settings, topic)?.topic;
+        copies(&mut *self.task.lock().await)?.clear_notices(&routed).await?;
+
+        self.resolved.context.remarks.clear_drift(topic);
+        self.run.publish_losses();
+        self.resolved.context.remarks.save_news().await
+    }
+
+    async fn store(&self, copy: &Place, note: Note) -> Result<()> {
+        notes::write(&self.run.worker, &[(copy.clone(), note)]).await
+    }
+}
+
+/// Only a sink without a copy is skipped.
+fn not_skipped(error: Error) -> Error {
+    if let Error::Data(cause) = error { Error::Fatal(cause.0) } else { error }
+}
+
+/// The next owner of the partitions shows what still waits.
+impl Drop for CopyKeeper<'_> {
+    fn drop(&mut self) {
+        for (copy, _) in self.snapshots(&notes::read(&self.run.worker)) {
+            self.resolved.context.remarks.withdraw(&subject(&copy));
+        }
+    }
+}

@@ -1,0 +1,282 @@
+//! Gives the engines the topics and the copy of a running sink task.
+
+use super::{
+    engine::{Author, BATCH_ROWS, Batch, PATIENCE, Site, Spans},
+    notes::{self, Board},
+};
+use crate::{
+    job::Run,
+    settings::clients::error,
+    task::{
+        consumer::Received,
+        pipeline::{Outcome, Pipeline},
+        sink::SharedTask,
+    },
+    worker::Resolved,
+};
+use klamm_connect_api::{
+    Copies, CopyTable, Depth, Error, Lookup, MemoryShare, Offsets, Origin, Page, Result, RowId, SinkRecord,
+    SinkTask, StoredRow, async_trait, is_foreign,
+};
+use klamm_connect_core::evolution::{COLUMNS_HEADER, writer_of};
+use klamm_records::Record;
+use klamm_sdk::{Cluster, Fetched, Reader, ReaderSettings};
+use klamm_types::{Offset, PartitionIndex, Str};
+use std::{sync::Arc, time::Duration};
+use tokio::{
+    sync::MutexGuard,
+    time::{Instant, sleep},
+};
+
+const BATCH_BYTES: usize = 8 << 20;
+
+type Records = Box<dyn Iterator<Item = Result<Received>> + Send>;
+
+/// Repeats a call during an outage, for a limited time. Unlike `retry!` it leaves the task's status alone, because the
+/// task itself may be fine.
+macro_rules! patiently {
+    ($limit:expr, $call:expr) => {{
+        let deadline = tokio::time::Instant::now() + $limit;
+        let mut backoff = $crate::retry::BACKOFF;
+        loop {
+            match $call {
+                Err(klamm_connect_api::Error::Retriable(_)) if tokio::time::Instant::now() < deadline => {}
+                outcome => break outcome,
+            }
+            tokio::time::sleep(backoff.next_pause()).await;
+        }
+    }};
+}
+pub(super) use patiently;
+
+/// A copy, and what is known about its writers.
+pub struct Target {
+    /// The source's topic, and then the other topics of the sink that feed the table.
+    pub topics: Vec<Str>,
+    /// The first of them after the sink's transformations.
+    pub routed: String,
+    pub table: CopyTable,
+    pub writer: Option<String>,
+}
+
+pub struct TaskSite<'a> {
+    run: &'a Run,
+    resolved: &'a Resolved,
+    task: &'a SharedTask,
+    target: Target,
+    /// It turns false when the work is replaced or withdrawn.
+    is_wanted: &'a (dyn Fn(&Board) -> bool + Sync),
+
+    /// The task, while it has locked rows.
+    locked: Option<MutexGuard<'a, Box<dyn SinkTask>>>,
+    /// It reports nothing, because the task has counted these records already.
+    pipeline: Pipeline,
+    reader: Reader,
+    rest: Option<Records>,
+    memory: MemoryShare,
+}
+
+pub fn copies(task: &mut Box<dyn SinkTask>) -> Result<&mut dyn Copies> {
+    task.copies().ok_or_else(|| Error::Retriable("the sink's table is not open".to_owned()))
+}
+
+pub fn pipeline_of(run: &Run, Resolved { plugin, settings, .. }: &Resolved) -> Result<Pipeline> {
+    Ok(Pipeline::new(&run.worker.settings.values, settings, plugin.about().takes_bytes)?)
+}
+
+pub async fn committed(run: &Run, resolved: &Resolved) -> Result<Offsets> {
+    let group = run.worker.group_of(&run.job.connector, &resolved.settings);
+    let offsets = resolved.context.cluster.committed_offsets(&group).await.map_err(error)?;
+
+    Ok(offsets.iter().map(|((topic, index), offset)| ((topic.into(), index.0), offset.0)).collect())
+}
+
+async fn bounds(cluster: &Cluster, topics: &[Str]) -> Result<Spans> {
+    let mut keys = Vec::new();
+    for name in topics {
+        let topic = cluster.topic(name).await.map_err(error)?;
+        keys.extend(topic.partitions.iter().map(|partition| (name.clone(), partition.index)));
+    }
+
+    let marks = cluster.all_watermarks(&keys).await.map_err(error)?;
+    Ok(marks.iter().map(|((topic, index), one)| ((topic.into(), index.0), one.start.0..one.end.0)).collect())
+}
+
+fn unpack(fetched: Fetched) -> Records {
+    let partition = (Arc::from(&*fetched.partition.0), fetched.partition.1.0);
+    let origin = Origin { partition, ..Origin::default() };
+    let batches = fetched.batches().iter().map(|batch| batch.header());
+    let batches = Vec::from_iter(batches.map(|header| (header.next_offset(), is_foreign(header))));
+
+    Box::new(fetched.into_records().map(move |record| {
+        let record = record.map_err(error)?;
+        let batch = batches.get(batches.partition_point(|(end, _)| *end <= record.offset));
+        let origin = Origin { offset: record.offset.0, ..origin.clone() };
+        Ok(Received { origin, record, is_foreign: batch.is_some_and(|(_, is_foreign)| *is_foreign) })
+    }))
+}
+
+impl Target {
+    fn author_of(&self, topic: &str, record: &Record) -> Author {
+        if *self.topics[0] != *topic {
+            return Author::Other;
+        }
+
+        let header = record.headers.iter().rfind(|header| *header.key == *COLUMNS_HEADER.as_bytes());
+        match header.and_then(|header| writer_of(header.value.as_ref()?)) {
+            None => Author::Unknown,
+            writer if writer == self.writer => Author::Source,
+            Some(_) => Author::Other,
+        }
+    }
+}
+
+impl<'a> TaskSite<'a> {
+    pub fn new(
+        run: &'a Run,
+        resolved: &'a Resolved,
+        task: &'a SharedTask,
+        target: Target,
+        is_wanted: &'a (dyn Fn(&Board) -> bool + Sync),
+    ) -> Result<Self> {
+        Ok(Self {
+            run,
+            resolved,
+            task,
+            target,
+            is_wanted,
+            locked: None,
+            pipeline: pipeline_of(run, resolved)?,
+            reader: Reader::new(&resolved.context.cluster, ReaderSettings::default()),
+            rest: None,
+            memory: resolved.context.memory.fetches.join(),
+        })
+    }
+
+    /// Nothing is repeated while rows are locked.
+    fn patience(&mut self) -> Result<Duration> {
+        if !(self.is_wanted)(&notes::read(&self.run.worker)) {
+            return Err(Error::Fatal("a later request has replaced it".to_owned()));
+        }
+        Ok(if self.locked.is_some() { Duration::ZERO } else { PATIENCE })
+    }
+
+    /// Leaves half of the time to a task that has records to write.
+    async fn give_way(&mut self, began: Instant) {
+        let is_behind = self.run.worker.metrics.of(&self.run.job).lock().pending > 0;
+        if is_behind {
+            sleep(began.elapsed().min(Duration::from_secs(5))).await;
+        }
+    }
+}
+
+#[async_trait]
+impl Site for TaskSite<'_> {
+    async fn bounds(&mut self) -> Result<Spans> {
+        patiently!(self.patience()?, bounds(&self.resolved.context.cluster, &self.target.topics).await)
+    }
+
+    async fn committed(&mut self) -> Result<Offsets> {
+        let mut offsets = patiently!(self.patience()?, committed(self.run, self.resolved).await)?;
+        offsets.retain(|(topic, _), _| self.target.topics.iter().any(|name| **name == **topic));
+        Ok(offsets)
+    }
+
+    fn seek(&mut self, spans: Spans) {
+        self.rest = None;
+        self.reader.clear();
+        for ((topic, index), span) in spans {
+            let key = (Str::from(&*topic), PartitionIndex(index));
+            self.reader.assign(key, Offset(span.start), Some(Offset(span.end)));
+        }
+    }
+
+    async fn read(&mut self) -> Result<Option<Batch>> {
+        while self.rest.is_none() {
+            if self.reader.is_finished() {
+                return Ok(None);
+            }
+
+            self.reader.limit_memory(self.memory.guaranteed());
+            let fetched = patiently!(self.patience()?, self.reader.next().await.map_err(error))?;
+            if fetched.as_ref().and_then(|one| one.lost.as_ref()).is_some_and(|lost| lost.end < lost.start) {
+                return Err(Error::Retriable("the topic has lost its last records".to_owned()));
+            }
+            self.rest = fetched.map(unpack);
+        }
+
+        let mut batch = Batch::default();
+        let mut bytes = 0;
+        while batch.records.len() < BATCH_ROWS && bytes <= BATCH_BYTES.min(self.memory.guaranteed()) {
+            let Some(received) = self.rest.as_mut().and_then(Iterator::next).transpose()? else {
+                self.rest = None;
+                break;
+            };
+
+            let Origin { partition: (topic, index), offset, .. } = &received.origin;
+            match self.pipeline.decode(self.run, &received).await? {
+                Outcome::Passed(record) => {
+                    bytes += record.record.memory();
+                    batch.records.push(record);
+                    batch.authors.push(self.target.author_of(topic, &received.record));
+                }
+                // The sink has a course, so it filters only deletes.
+                Outcome::Filtered => {}
+                Outcome::Bad(_) => batch.rejected = Some(format!("offset {offset} of {topic}-{index}")),
+            }
+        }
+        tokio::task::yield_now().await;
+        Ok(Some(batch))
+    }
+
+    async fn look_up(&mut self, records: &[SinkRecord], depth: Depth) -> Result<Vec<Lookup>> {
+        let Some(topic) = records.first().map(|first| &*first.record.topic) else { return Ok(Vec::new()) };
+
+        let lookups = if let Some(mut task) = self.locked.take() {
+            let lookups = copies(&mut task)?.look_up(topic, records, depth).await?;
+            self.locked = Some(task);
+            lookups
+        } else {
+            let began = Instant::now();
+            let lookups = patiently!(self.patience()?, {
+                copies(&mut *self.task.lock().await)?.look_up(topic, records, depth).await
+            })?;
+            self.give_way(began).await;
+            lookups
+        };
+
+        assert_eq!(lookups.len(), records.len(), "a record without an answer would lose its row");
+        Ok(lookups)
+    }
+
+    async fn scan(&mut self, after: Option<&str>) -> Result<Page<StoredRow>> {
+        let began = Instant::now();
+        let page = patiently!(self.patience()?, {
+            copies(&mut *self.task.lock().await)?.scan(&self.target.routed, after).await
+        });
+        self.give_way(began).await;
+        page
+    }
+
+    async fn lock(&mut self, rows: &[RowId]) -> Result<Vec<RowId>> {
+        // The engine's next call then notices a newer snapshot, or a withdrawn consent.
+        notes::catch_up(&self.run.worker).await?;
+
+        let mut task = self.task.lock().await;
+        let copy = copies(&mut task)?;
+        let locked = copy.lock(&self.target.routed, rows).await?;
+        if copy.describe(&self.target.routed).await?.as_ref() != Some(&self.target.table) {
+            copy.delete(&self.target.routed, &[]).await?;
+            return Err(Error::Retriable("the key of the copy has changed".to_owned()));
+        }
+
+        self.locked = Some(task);
+        Ok(locked)
+    }
+
+    async fn delete(&mut self, rows: &[RowId]) -> Result<()> {
+        let mut task =
+            self.locked.take().ok_or_else(|| Error::Retriable("the rows are not locked".to_owned()))?;
+        copies(&mut task)?.delete(&self.target.routed, rows).await
+    }
+}
