@@ -194,6 +194,19 @@ pub struct ConnectorStatus {
     /// Result of `spec.offsets`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub offsets: Option<OffsetsStatus>,
+    /// Resyncs of a source's tables.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub resync: Option<ResyncStatus>,
+}
+
+/// Resyncs of a source's tables.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
+pub struct ResyncStatus {
+    /// Last value of the annotation klamm.dev/resync that the workers have accepted.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub observed: Option<String>,
+    /// Name, resync id and progress of up to 20 tables. Those that are done come last.
+    pub tables: Vec<String>,
 }
 
 /// State of a connector or task. Unassigned means that no ready worker has it.

@@ -69,6 +69,8 @@ pub mod annotation {
     /// A new value restarts all brokers of the Cluster, one at a time. On a broker's pod, it restarts that broker. On a
     /// Connector, it restarts the connector and its tasks.
     pub const RESTART: &str = "klamm.dev/restart";
+    /// A new value on a source Connector resyncs the copies of the tables that it names.
+    pub const RESYNC: &str = "klamm.dev/resync";
     /// The value of `status.clusterId` lets a Cluster with a lost quorum continue with the data that is left.
     pub const ACCEPT_DATA_LOSS: &str = "klamm.dev/accept-data-loss";
     /// The present `spec.bucket.url` lets a Cluster change or remove it although topics have records only there.

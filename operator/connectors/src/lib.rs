@@ -2,7 +2,7 @@
 
 pub mod responses;
 
-use klamm_connect_client::{Client, Error, Target};
+use klamm_connect_client::{Client, Error, ResyncRequest, Target};
 use klamm_operator_api::{OffsetsAction, OffsetsRequest, TargetState};
 use klamm_plan::connector::{Outcome, Step};
 use serde_json::json;
@@ -23,6 +23,10 @@ pub async fn send(rest: &Client, name: &str, step: &Step) -> Result<Outcome, Err
                 rest.set_target(name, target_of(*state)).await?;
             }
             rest.restart(name, *only_failed).await?;
+        }
+        Step::Resync(value) => {
+            rest.resync(name, &ResyncRequest { annotation: Some(value.clone()), ..Default::default() })
+                .await?;
         }
         Step::Offsets(request) => return offsets(rest, name, request).await,
     }

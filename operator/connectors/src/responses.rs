@@ -1,7 +1,7 @@
 //! Converts the responses of workers into the input of plans.
 
 use klamm_connect_client::{self as client, Info, State, Status, Table};
-use klamm_operator_api::RunState;
+use klamm_operator_api::{ResyncStatus, RunState};
 use klamm_plan::{
     connector::{Assignment, Instance, Validation},
     table::Figures,
@@ -22,6 +22,10 @@ pub fn instance(info: &Info, status: &Status) -> Instance {
         connector: assignment(&status.connector),
         tasks,
         losses: status.losses().cloned().collect(),
+        resync: status
+            .resync
+            .clone()
+            .map(|one| ResyncStatus { observed: one.annotation, tables: one.progress }),
     }
 }
 

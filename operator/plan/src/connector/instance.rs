@@ -3,7 +3,7 @@
 use super::Step;
 use crate::connect::Settings;
 use klamm_advice::Losses;
-use klamm_operator_api::{OffsetsRequest, RunState, TargetState};
+use klamm_operator_api::{OffsetsRequest, ResyncStatus, RunState, TargetState};
 use klamm_security::redaction::stands_for;
 use std::{collections::BTreeMap, net::SocketAddr};
 
@@ -15,6 +15,7 @@ pub struct Instance {
     pub tasks: BTreeMap<i32, Assignment>,
     /// Of each task that has any.
     pub losses: Vec<Losses>,
+    pub resync: Option<ResyncStatus>,
 }
 
 /// A connector or a task on its worker.

@@ -62,6 +62,8 @@ pub enum Step {
         state: Option<TargetState>,
     },
     Offsets(OffsetsRequest),
+    /// Passes on a value of the annotation. The workers remember which ones have acted.
+    Resync(String),
     /// Stops the connector, or deletes one that `has_ended`, if the pool `to` finds no error in the settings.
     Leave {
         to: WorkerKind,
@@ -132,8 +134,21 @@ fn decide(observed: &Observed) -> Result<Step, Phase> {
         (Some(Step::Configure { settings, .. }), _) => settings::configure(observed, cluster, settings, None),
         (Some(step), _) => Ok(step),
         (None, Some(to)) => placement::leave(observed, cluster, instance, to, differs.then_some(target)),
-        (None, None) => Err(desired.err().unwrap_or_else(|| status::of_instance(observed, instance, target))),
+        (None, None) => {
+            let phase = desired.err().unwrap_or_else(|| status::of_instance(observed, instance, target));
+            let handled = instance.resync.as_ref().and_then(|resync| resync.observed.as_ref());
+            let request = resync_request(&observed.connector).filter(|value| Some(value) != handled);
+            request.filter(|_| matches!(phase, Phase::Done(_))).map(Step::Resync).ok_or(phase)
+        }
     }
+}
+
+/// The annotation waits while the connector is paused or stopped.
+#[must_use]
+pub fn resync_request(connector: &Connector) -> Option<String> {
+    let value = connector.metadata.annotations.as_ref()?.get(annotation::RESYNC)?;
+    let is_running = connector.spec.state.unwrap_or_default() == TargetState::Running;
+    (is_running && !value.trim().is_empty()).then(|| value.clone())
 }
 
 /// Returns the Cluster and the pool of the connector.

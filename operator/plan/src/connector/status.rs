@@ -78,6 +78,7 @@ fn current(observed: &Observed) -> ConnectorStatus {
         tasks,
         restarts: restarts::history(observed).cloned(),
         offsets: previous.offsets.filter(|_| observed.connector.spec.offsets.is_some()),
+        resync: instance.map_or(previous.resync, |instance| instance.resync.clone()),
         ..previous
     }
 }
@@ -170,6 +171,9 @@ fn of_outcome(observed: &Observed, step: &Step, outcome: &Outcome) -> Phase {
         (Step::Offsets(_), Outcome::Refusal(error)) => {
             stalled(Reason::InvalidSpec, format!("spec.offsets: {}", redact(observed, error)))
         }
+        (Step::Resync(_), Outcome::Refusal(error)) => {
+            stalled(Reason::InvalidSpec, format!("{}: {}", annotation::RESYNC, redact(observed, error)))
+        }
         (_, Outcome::Refusal(error)) => stalled(Reason::InvalidConfig, redact(observed, error)),
         (_, Outcome::Failure(error)) => Phase::Waiting(Reason::RequestFailed, redact(observed, error)),
         (_, Outcome::SecretsPending) => {
@@ -181,6 +185,7 @@ fn of_outcome(observed: &Observed, step: &Step, outcome: &Outcome) -> Phase {
         }
         (Step::ChangeState(state), _) => starting(&format!("Waiting for the state {state:?}")),
         (Step::Restart { .. }, _) => starting("The workers restart the connector or its failed tasks"),
+        (Step::Resync(_), _) => Phase::Done("The workers have accepted the resync".to_owned()),
         (Step::Offsets(_), _) => starting("The workers have carried out spec.offsets"),
     }
 }

@@ -115,6 +115,19 @@ fn restarts_back_off_and_end() {
 }
 
 #[test]
+fn a_resync_is_requested_until_the_workers_have_it() {
+    let mut observed = running(json!({}));
+    annotate(&mut observed, "klamm.dev/resync");
+    assert_eq!(run(&mut observed, 1).1, [Step::Resync("true".into())]);
+    check_ready(&observed, Some(Outcome::Refusal("no table".into())), "InvalidSpec", "resync: no table");
+
+    let resync = json!({"observed": "true", "tables": ["true id=1: the snapshot is running"]});
+    instance(&mut observed).resync = from_value(resync.clone()).unwrap();
+    assert_eq!(run(&mut observed, 3).1, []);
+    assert_eq!(json!(observed.connector.status)["resync"], resync);
+}
+
+#[test]
 fn offsets_are_reset_once_for_each_id() {
     let mut observed = running(json!({}));
     for id in ["1", "2"] {

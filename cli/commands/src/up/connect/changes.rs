@@ -75,6 +75,21 @@ pub async fn apply(
     Ok(failures)
 }
 
+/// Returns a message for each annotation that the worker has refused. It ignores those that have acted before.
+pub async fn resync(rest: &Rest, entries: &[&Entry]) -> Vec<String> {
+    let mut failures = Vec::new();
+    for Entry { name, title, resync, .. } in entries {
+        let Some(value) = resync else { continue };
+        match rest.send(name, &Step::Resync(value.clone())).await {
+            Ok(()) => {
+                output::progress(format_args!("{title}: `klamm connect resync {name}` shows its resyncs"))
+            }
+            Err(error) => failures.push(format!("{title}: klamm.dev/resync: {error:#}")),
+        }
+    }
+    failures
+}
+
 /// Gives a restarted worker its connectors again. One that it refuses stays in the record for the next call.
 async fn restore(deployment: &mut Deployment, worker: &Worker, rest: &Rest) -> anyhow::Result<()> {
     let applied = worker.applied(deployment);

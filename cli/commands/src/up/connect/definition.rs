@@ -4,7 +4,12 @@ use super::tables;
 use crate::up::deployment::Deployment;
 use anyhow::anyhow;
 use klamm_operator_api::{Config, Connector, TargetState, WorkerKind};
-use klamm_plan::{connect::Settings, connector::topic_creation, table, topic::kafka_name};
+use klamm_plan::{
+    connect::Settings,
+    connector::{resync_request, topic_creation},
+    table,
+    topic::kafka_name,
+};
 use serde::{Deserialize, Serialize};
 
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -41,6 +46,8 @@ pub struct Entry {
     /// True if it is from the file of this call. Otherwise, what people have changed in it stays.
     pub is_new: bool,
     pub obstacle: Option<Obstacle>,
+    /// The annotation `klamm.dev/resync`.
+    pub resync: Option<String>,
 }
 
 /// The reason why a connector cannot run here.
@@ -82,6 +89,7 @@ impl Entry {
             worker: connector.spec.worker,
             is_table: table::is_class(&connector.spec.class),
             is_new,
+            resync: resync_request(connector),
             obstacle: has_secrets.then_some(Obstacle::NeedsKubernetes("spec.secretConfig")),
         })
     }

@@ -185,7 +185,8 @@ async fn serve(deployment: &mut Deployment, worker: &Worker) -> anyhow::Result<V
     let accepted: Vec<&Entry> =
         worker.entries.iter().filter(|entry| !refused.contains_key(&entry.name)).collect();
     let failed = status::report(&rest, &deployment.client()?, &accepted).await?;
-    Ok(refused.into_values().chain(failed).collect())
+    let unsynced = changes::resync(&rest, &accepted).await;
+    Ok(refused.into_values().chain(failed).chain(unsynced).collect())
 }
 
 /// Returns the workers that have something to do.
