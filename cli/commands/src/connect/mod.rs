@@ -9,10 +9,12 @@ mod login;
 mod maven;
 pub mod pending_build;
 mod repository;
+mod resync;
 mod settings;
 mod spelling;
 mod status;
 mod tasks;
+mod verify;
 mod worker;
 
 pub use choice::needs_java;
@@ -57,6 +59,10 @@ enum Action {
     List(Query),
     /// Show the state, speed, lag and errors of all tasks of a worker
     Status(Query),
+    /// Make the copies of a source's tables equal to them again; shows what it would delete, and acts with --execute
+    Resync(resync::Arguments),
+    /// Compare the tables of a sink with their source; exits with 1 if they differ
+    Verify(verify::Arguments),
 }
 
 #[derive(Args)]
@@ -75,6 +81,8 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<()> {
     match (arguments.action, arguments.worker) {
         (Some(Action::List(query)), _) => status::list(&query.url, &query.connection, query.output).await,
         (Some(Action::Status(query)), _) => status::run(&query.url, &query.connection, query.output).await,
+        (Some(Action::Resync(arguments)), _) => resync::run(arguments).await,
+        (Some(Action::Verify(arguments)), _) => verify::run(arguments).await,
         (None, Some(worker)) => {
             refuse_unknown_command(&worker)?;
             worker::run(&worker, &arguments.connectors, arguments.kind, arguments.check).await

@@ -1,6 +1,7 @@
 //! The forms that create and edit connectors. `pages::connectors` shows and controls those that exist.
 
 pub mod choice;
+pub mod copies;
 pub mod edit;
 mod fields;
 mod hints;

@@ -3,7 +3,7 @@
 use super::settle;
 use crate::{
     connect,
-    connectors::{CHANGE, Found, address, edit, find, model::Model},
+    connectors::{CHANGE, Found, address, copies, edit, find, model::Model},
     drafts,
     layout::{Answer, Done, Page},
     managed,
@@ -130,6 +130,8 @@ pub async fn page(visit: Visit) -> Answer {
     // a new connector has no status yet
     let status = optional(status).map_err(|error| worker.problem(error))?.unwrap_or_default();
 
+    let copies = copies::section(&visit, &worker, pool, &info).await;
+
     let pool_field = pool.to_string();
     let act = |label, verb, task: &str| {
         let fields = [("do", verb), ("task", task), ("pool", pool_field.as_str())];
@@ -169,6 +171,7 @@ pub async fn page(visit: Visit) -> Answer {
         h2 { "Tasks" }
         @if status.tasks.is_empty() { p.card.note { "The connector has no task." } }
         @else { (ui::table("Tasks", &["Task", "State", "Worker", "_Actions"], tasks)) }
+        (copies)
         @match &model {
             Some(Ok(model)) => (details(&info, &status, model)),
             Some(Err(problem)) => (problem),
@@ -263,8 +266,13 @@ pub async fn act(visit: Visit) -> Answer<Redirect> {
         ("restart", None) => client.restart(&visit.name, false).await,
         ("pause", None) => client.set_target(&visit.name, Target::Paused).await,
         ("resume", None) => client.set_target(&visit.name, Target::Running).await,
+        ("verify" | "resync" | "delete-rows" | "keep-rows", None) => copies::act(&visit, client).await,
         ("delete", None) => return delete(&visit, &worker).await,
-        _ => return Err(Problem::invalid("A connector can be restarted, paused, resumed and deleted.")),
+        _ => {
+            return Err(Problem::invalid(
+                "A connector can be restarted, paused, resumed, verified, resynced and deleted.",
+            ));
+        }
     };
 
     outcome.map_err(|error| worker.problem(error))?;
