@@ -20,6 +20,7 @@ PAGES = {
     "docs/guides/pods.md": KUBERNETES,
     "docs/guides/pools.md": KUBERNETES,
     "docs/guides/recovery.md": KUBERNETES,
+    "docs/guides/resync.md": "needs a copy that differs: test_cdc_resync.py runs its commands",
     "docs/guides/scaling.md": KUBERNETES,
     "docs/guides/single-sign-on.md": "needs an identity provider: test_single_sign_on.py follows it with Keycloak",
     "docs/guides/sink-bigquery.md": "needs Google's service: test_bigquery_sink.py runs it with an emulator's address",
