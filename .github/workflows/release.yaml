@@ -128,8 +128,10 @@ jobs:
     - uses: actions/download-artifact@v4
       with: {pattern: archive-*, path: release, merge-multiple: true}
     - uses: sigstore/cosign-installer@v3
-    - uses: anchore/sbom-action/download-syft@v0
+    - id: syft
+      uses: anchore/sbom-action/download-syft@v0
     - name: Join the images of both architectures, sign them, and write the SBOMs
+      env: {SYFT: "${{ steps.syft.outputs.cmd }}"}
       run: |
         docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$GH_TOKEN"
         for name in broker broker-gssapi connect operator worker; do
@@ -138,11 +140,11 @@ jobs:
           digest=$(docker buildx imagetools inspect "$image" --format '{{json .Manifest}}' | jq -r .digest)
           cosign sign --yes --recursive "$REGISTRY/klamm-$name@$digest"
           for architecture in amd64 arm64; do
-            syft scan "registry:$image" --platform "linux/$architecture" \
+            "$SYFT" scan "registry:$image" --platform "linux/$architecture" \
               --output "spdx-json=release/image-$name-$architecture.spdx.json"
           done
         done
-        syft scan file:Cargo.lock --source-name klamm --source-version "$VERSION" \
+        "$SYFT" scan file:Cargo.lock --source-name klamm --source-version "$VERSION" \
           --output spdx-json=release/crates.spdx.json
     - name: Publish the chart and the manifests with this registry
       run: |
