@@ -2,6 +2,7 @@
 
 import base64
 import json
+import re
 import subprocess
 from pathlib import Path
 
@@ -33,7 +34,7 @@ class Secured:
     def down(self):
         subprocess.run(["klamm", "down", f"--data={self.data}"], timeout=300, check=False)
 
-    def up(self, *options, spec=None, connector=None, brokers=1):
+    def up(self, *options, spec=None, connector=None):
         """`connector` has the settings of a file sink with the name `declared`."""
         resources = [{"kind": "Cluster", "metadata": {"name": "quickstart"}, "spec": spec or {}}]
         if connector:
@@ -42,15 +43,12 @@ class Secured:
         documents = [json.dumps({"apiVersion": "klamm.dev/v1alpha1"} | one) for one in resources]
         Path("cluster.yaml").write_text("\n---\n".join(documents))
 
-        command = f"up --detach --secure --data={self.data} -f cluster.yaml --brokers={brokers} --port=0 --no-registry"
+        command = f"up --detach --secure --data={self.data} -f cluster.yaml --brokers=1 --port=0 --no-registry"
         own = f"--connect-port={self.connect_port} --console-port={self.console_port} --topic=orders:2"
         return klamm(*command.split(), *own.split(), *options)
 
-    def port(self, listener, broker=0):
-        settings = next(self.home.glob(f"broker-{broker}/*.properties")).read_text()
-        line = next(line for line in settings.splitlines() if line.startswith("listeners="))
-        address = next(one for one in line.removeprefix("listeners=").split(",") if one.startswith(listener))
-        return int(address.rsplit(":", 1)[1])
+    def port(self, listener):
+        return int(re.search(rf"{listener}://[\w.]+:(\d+)", (self.home / "broker-0/broker.yaml").read_text())[1])
 
     def admin(self, command):
         return klamm(

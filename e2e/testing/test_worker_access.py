@@ -59,10 +59,10 @@ def test_a_token_is_checked_by_the_broker(cluster):
         encoded = [base64.urlsafe_b64encode(json.dumps(part).encode()).decode().rstrip("=") for part in parts]
         return {"Authorization": f"Bearer {'.'.join(encoded)}."}
 
-    module = "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule"
+    module = "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule required"
     cluster.up(
         "--set=listener.name.brokers.sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-512,OAUTHBEARER",
-        f'--set=listener.name.brokers.oauthbearer.sasl.jaas.config={module} required unsecuredLoginStringClaim_sub="a";',
+        f'--set=listener.name.brokers.oauthbearer.sasl.jaas.config={module} unsecuredLoginStringClaim_sub="a";',
     )
     tokens = [bearer("admin", 600), bearer("ann", 600), bearer("admin", -600)]
     assert [cluster.call(token, "GET", "/connectors")[0] for token in tokens] == [200, 403, 401]
@@ -126,7 +126,7 @@ def test_klamm_up_and_the_console_keep_and_change_secrets(cluster):
     visit("/login", {"user": "owner", "password": "owner-password"})
     assert "db.url" in visit("/connectors/out")
     page = visit("/connectors/out/edit")
-    form = {"stamp": re.search(r'name="stamp" value="(\w+)"', page)[1], "FIELDfile": "edited.txt"}
+    form = {"stamp": re.search(r'name="stamp" value="(\w+)"', page)[1], "set.file": "edited.txt"}
     checked = re.search(r'name="checked" value="(\w+)"', visit("/connectors/out/edit", form | {"do": "check"}))
     visit("/connectors/out/edit", form | {"do": "insist", "checked": checked[1] if checked else ""})
     assert cluster.stored("out") == SINK | SECRETS | {"name": "out", "file": "edited.txt"}
