@@ -25,7 +25,7 @@ use klamm_types::Str;
 use std::{
     collections::{BTreeMap, BTreeSet},
     future::pending,
-    sync::atomic::{AtomicBool, Ordering::Relaxed},
+    sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed},
     time::Duration,
 };
 use tokio::time::sleep;
@@ -35,6 +35,8 @@ const WORK_BYTES_PER_ROW: usize = 3;
 const RETRY_PAUSE: Duration = Duration::from_secs(5);
 /// After this many interruptions in a row, a resync fails a health check, and goes on trying.
 const QUIET_ATTEMPTS: u32 = 3;
+/// A sink never reaches the end of a snapshot that its topic has lost. Finding that out takes a dozen requests.
+const ROUNDS_PER_LOG_CHECK: u64 = 30;
 
 pub struct CopyKeeper<'a> {
     run: &'a Run,
@@ -43,6 +45,7 @@ pub struct CopyKeeper<'a> {
     /// The assigned topics, each with true if this task has its partition 0.
     topics: BTreeMap<String, bool>,
     has_work: AtomicBool,
+    rounds: AtomicU64,
     /// The names of the tables that the sink's topics were found to feed.
     tables: parking_lot::Mutex<BTreeMap<Str, String>>,
 }
@@ -66,7 +69,15 @@ impl<'a> CopyKeeper<'a> {
         for (topic, index) in partitions {
             *topics.entry(topic.to_string()).or_default() |= *index == 0;
         }
-        Self { run, resolved, task, topics, has_work: AtomicBool::new(false), tables: Default::default() }
+        Self {
+            run,
+            resolved,
+            task,
+            topics,
+            has_work: AtomicBool::new(false),
+            rounds: AtomicU64::new(0),
+            tables: Default::default(),
+        }
     }
 
     pub fn wants_commits(&self) -> bool {
@@ -166,6 +177,7 @@ impl<'a> CopyKeeper<'a> {
         let mut attempts = BTreeMap::new();
         loop {
             sleep(REFRESH_INTERVAL).await;
+            self.rounds.fetch_add(1, Relaxed);
             match self.work_once(&mut attempts).await {
                 Err(error @ (Error::Restart(_) | Error::Unexpected(_))) => return error,
                 // The notes cannot be stored. The task's own calls show an outage of the brokers.
@@ -263,12 +275,15 @@ impl<'a> CopyKeeper<'a> {
         if !to.has_topic() {
             return Err(DataError("the topic is newer than the snapshot".to_owned()).into());
         }
-        if !from.is_intact(cluster, topic).await? || !to.is_intact(cluster, topic).await? {
-            return Err(Error::Fatal(format!("the topic {topic} was restored, cut or created again")));
-        }
 
         let proof = Proof { from: from.offsets(topic), to: to.offsets(topic) };
-        if engine::lag(&site::committed(self.run, self.resolved).await?, &proof.to) > 0 {
+        let is_behind = engine::lag(&site::committed(self.run, self.resolved).await?, &proof.to) > 0;
+        if (!is_behind || self.rounds.load(Relaxed).is_multiple_of(ROUNDS_PER_LOG_CHECK))
+            && !(from.is_intact(cluster, topic).await? && to.is_intact(cluster, topic).await?)
+        {
+            return Err(Error::Fatal(format!("the topic {topic} was restored, cut or created again")));
+        }
+        if is_behind {
             return Ok(false);
         }
         if notes::read(&self.run.worker).report(copy, &snapshot.id).is_none() {
@@ -355,7 +370,8 @@ impl<'a> CopyKeeper<'a> {
     /// Fails with [`Error::Data`] if the sink has no copy of the topic.
     async fn describe(&self, topic: &str) -> Result<(Course, CopyTable)> {
         let course = Course::of(&self.resolved.settings, topic)?;
-        let table = copies(&mut *self.task.lock().await)?.describe(&course.topic).await?;
+        let table =
+            copies(&mut *self.task.lock().await)?.describe(&course.topic).await.map_err(not_skipped)?;
 
         Ok((course, table.ok_or_else(|| DataError("it has no table with one row for each key".to_owned()))?))
     }
