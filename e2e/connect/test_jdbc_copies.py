@@ -67,6 +67,9 @@ def test_verify_finds_what_a_resync_repairs(tmp_path, cluster, server, request):
     wait_until_equal(database, "stock", "id, note")
     connect(worker, "verify", "sink")
 
+    database.query("drop table stock_copy")
+    assert {kind for kind, *_ in differences(worker)} == {"missing"}
+
 
 @pytest.mark.long
 @pytest.mark.parametrize("server", KINDS)

@@ -14,7 +14,7 @@ pub struct KeyedTable {
     pub name: TableName,
     pub columns: Vec<Column>,
     pub state: Arc<TableState>,
-    /// The first that is not NULL in a row identifies it. Its position is the row's *rank*.
+    /// The first that is not NULL in a row identifies it. Its position is the row's *rank*. A missing table has none.
     keys: Vec<Keyset>,
 }
 
@@ -42,12 +42,13 @@ impl KeyedTable {
 
         let primary = table.connection.primary_key(&table.name).await?;
         let chosen = settings.list(&keys::PK_FIELDS).into_iter().map(str::to_owned).collect();
-        let Some(key) = [primary, state.key(), chosen].iter().find_map(|names| table.keyset(names)) else {
+        let key = [primary, state.key(), chosen].iter().find_map(|names| table.keyset(names));
+        if key.is_none() && !table.columns.is_empty() {
             return Ok(None);
-        };
+        }
 
         let former = state.former_keys.iter().filter_map(|names| table.keyset(names));
-        let keys = std::iter::once(key).chain(former).collect();
+        let keys = key.into_iter().chain(former).collect();
         Ok(Some(Self { name: table.name, columns: table.columns, state, keys }))
     }
 
@@ -79,7 +80,7 @@ impl KeyedTable {
     ) -> Result<Page<StoredRow>, Failure> {
         let (rank, mut key) =
             after.map(|after| self.decode(after.as_bytes())).transpose()?.unwrap_or_default();
-        let keyset = &self.keys[rank];
+        let Some(keyset) = self.keys.get(rank) else { return Ok(Page { rows: Vec::new(), next: None }) };
         let statement = keyset.page(&keyset.texts(), &self.has_rank(rank), &key, PAGE_ROWS);
 
         let mut rows = Vec::new();

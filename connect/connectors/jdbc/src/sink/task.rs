@@ -30,7 +30,7 @@ use klamm_connect_api::{
     Context, Copies, CopyTable, Depth, Error, Lookup, Page, Rejected, Result, RowId, SinkRecord, SinkTask,
     StoredRow, async_trait,
 };
-use klamm_connect_core::{DataError, Settings};
+use klamm_connect_core::Settings;
 use std::{
     collections::{BTreeMap, BTreeSet},
     mem::take,
@@ -185,12 +185,8 @@ impl Task {
         self.locked = None;
     }
 
-    /// What the database refuses ends the resync or the verify, and not the task.
     fn settle<T>(&mut self, outcome: Result<T, Failure>) -> Result<T> {
-        outcome.inspect_err(|_| self.disconnect()).map_err(|failure| match Error::from(failure) {
-            Error::Fatal(why) => DataError(why).into(),
-            error => error,
-        })
+        Ok(outcome.inspect_err(|_| self.disconnect())?)
     }
 
     async fn find_copy(&mut self, topic: &str) -> Result<Option<KeyedTable>, Failure> {

@@ -39,7 +39,7 @@ pub struct UnreadRows {
 impl UnreadRows {
     pub fn new(context: &Context, table: &SourceTable) -> Self {
         let remedy = match table.obstacle {
-            None => format!("Run `klamm connect resync {} {} --execute`.", context.connector, table.name),
+            None => format!("Run `klamm connect resync {} {}`.", context.connector, table.name),
             Some(_) => "Stop the connector, reset its offset, and resume it.".to_owned(),
         };
         Self { remarks: context.remarks.clone(), remedy, next_check: Instant::now(), behind: None }
