@@ -173,10 +173,13 @@ impl Writer {
 
     fn push_row(&mut self, envelope: &Envelope<'_>, content: Content<'_>) -> Result<(), Refusal> {
         match content {
-            Content::Change(change) => self.push_change(envelope, change),
-            _ if self.progress.upserts => self.push_upsert(envelope, content),
-            _ => Ok(self.rows.push(envelope, content)?),
+            Content::Change(change) => return self.push_change(envelope, change),
+            _ if self.progress.upserts => self.push_upsert(envelope, content)?,
+            _ => self.rows.push(envelope, content)?,
         }
+
+        self.count_unchanged_values(envelope, content);
+        Ok(())
     }
 
     /// After a failure the writer must be dropped.

@@ -204,7 +204,11 @@ impl Copies for TableTask {
 
     async fn scan(&mut self, topic: &str, after: Option<&str>) -> Result<Page<StoredRow>> {
         let mut scan = match (after, self.scan.take()) {
-            (None, _) => Scan::begin(&mut self.writer()?.table).await?,
+            (None, _) => {
+                // A failure leaves the index half built.
+                let begun = Scan::begin(&mut self.writer()?.table).await;
+                begun.inspect_err(|_| self.writer = None)?
+            }
             (Some(_), Some(scan)) => scan,
             (Some(_), None) => {
                 return Err(Error::Restart("the scan of the table was interrupted".to_owned()));

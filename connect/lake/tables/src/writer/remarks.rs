@@ -1,7 +1,10 @@
 //! Tells the user about rows that their keys no longer find, and about values that no event has.
 
 use super::Writer;
-use crate::rows::Envelope;
+use crate::{
+    rows::{Content, Envelope},
+    values::parse_json,
+};
 use klamm_connect_api::{Misfit, Remarks};
 use klamm_connect_core::evolution::{UNCHANGED_HEADER, unchanged_fields};
 
@@ -18,9 +21,16 @@ impl Writer {
         self.table.evolution.count(&lost.map(|(field, values)| ((UNAVAILABLE, field), values)).collect());
     }
 
-    /// Only a table of changes takes unchanged values from the earlier row.
-    pub(super) fn count_unchanged_values(&self, envelope: &Envelope<'_>) {
-        let fields = envelope.header(UNCHANGED_HEADER).into_iter().flat_map(unchanged_fields);
+    /// Only a table of changes takes unchanged values from the earlier row. A whole event is stored as it is.
+    pub(super) fn count_unchanged_values(&self, envelope: &Envelope<'_>, content: Content<'_>) {
+        let Some(header) = envelope.header(UNCHANGED_HEADER) else { return };
+        let row = match content {
+            Content::Typed(row) => &row.value,
+            Content::Json(bytes) => &parse_json(bytes).unwrap_or_default(),
+            _ => return,
+        };
+
+        let fields = unchanged_fields(header).into_iter().filter(|field| row.get(field).is_some());
         self.table.evolution.count(&fields.map(|field| ((UNAVAILABLE, field), 1)).collect());
     }
 

@@ -66,7 +66,6 @@ impl Writer {
 
         self.latest.extend(others.into_iter().map(|other| (other, (None, stamp))));
         self.replace(key, row, stamp);
-        self.count_unchanged_values(envelope);
         Ok(())
     }
 
