@@ -13,7 +13,7 @@ from replication.migrations import Migrations
 from replication.sources import Movable
 from test_jdbc import rows
 
-AUTOMATIC = {"klamm.reread.on.alter": True, "snapshot.mode": "when_needed"}
+AUTOMATIC = {"klamm.reread.on.alter": True, "klamm.reread.on.cascade": True, "snapshot.mode": "when_needed"}
 
 
 class Pipeline:

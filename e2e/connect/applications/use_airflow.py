@@ -38,6 +38,9 @@ def airflow(line):
 
 if __name__ == "__main__":
     url, name = sys.argv[1:]
+    if url.startswith("mysql"):
+        url += f"?client_flag={pymysql.constants.CLIENT.MULTI_STATEMENTS}"
+
     Path("dags").mkdir()
     Path("dags/orders.py").write_text(DAG)
     os.environ |= {"AIRFLOW_HOME": os.getcwd(), "AIRFLOW__DATABASE__SQL_ALCHEMY_CONN": url}
@@ -46,6 +49,7 @@ if __name__ == "__main__":
 
     # Airflow 3 imports mysqlclient, which has no wheels for Linux.
     sys.modules |= {"MySQLdb": pymysql, "MySQLdb.converters": pymysql.converters}
+    pymysql.converters.DateTime2literal = pymysql.converters.escape_datetime
 
     airflow("db migrate")
     airflow("dags reserialize")
