@@ -16,7 +16,7 @@ use klamm_broker_controller::Decision;
 use klamm_metadata::{
     Image, Record,
     decide::{
-        Backup, BackupTopic, Load, Origin, Refused, RestoreStage, apply, mark_revived_access,
+        Backup, BackupTopic, Load, Origin, Refused, RestoreRequest, RestoreStage, apply, mark_revived_access,
         restore_cluster, restore_topic, with_fork,
     },
 };
@@ -171,6 +171,7 @@ impl Import {
         if !self.losses.is_empty() && Origin::of_cluster(&broker.image()).is_none() {
             begin.push(Origin::accept_loss(&self.losses.join("; ")));
         }
+        begin.extend(broker.bucket().own.is_none().then(RestoreRequest::mark_as_drill));
         self.decide(broker, move |image| Ok([request.records(image, now), begin].concat())).await?;
         for records in revived.chunks(STEP).chain(backup.records.chunks(STEP)) {
             let records = records.to_vec();

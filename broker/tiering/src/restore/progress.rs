@@ -83,7 +83,7 @@ pub(crate) fn report(broker: &dyn Host, image: &Image) -> Restore {
         loss: source.and_then(|_| describe_loss(image)),
         uncopied: source.and_then(|_| describe_uncopied(image)),
         copy: copy_progress(broker, image),
-        is_drill: broker.bucket().own.is_none() && Origin::of_cluster(image).is_some(),
+        is_drill: broker.bucket().own.is_none() && RestoreRequest::began_as_drill(image),
     }
 }
 

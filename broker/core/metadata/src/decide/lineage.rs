@@ -78,6 +78,16 @@ impl RestoreRequest {
         hidden::BEGAN.of(image)
     }
 
+    #[must_use]
+    pub fn mark_as_drill() -> Record {
+        hidden::DRILL.set(Some(&true))
+    }
+
+    #[must_use]
+    pub fn began_as_drill(image: &Image) -> bool {
+        hidden::DRILL.of(image) == Some(true)
+    }
+
     /// A controller that continues an import keeps the point of the first, and so its request.
     #[must_use]
     pub fn records(&self, image: &Image, now: Wall) -> Vec<Record> {

@@ -63,6 +63,8 @@ table! {
     Bucket BEGAN: Wall = "klamm.restored.began";
     Bucket URL: Str = "klamm.restored.url";
     Bucket TIME: Str = "klamm.restored.time";
+    // The restore began without a bucket. Earlier versions did not record it, and their connectors keep running.
+    Bucket DRILL: bool = "klamm.restored.drill";
     Bucket UNCOPIED: TopicId = "klamm.restored.uncopied";
     Bucket REVIVED: Str = "klamm.restored.revived.{text}";
 

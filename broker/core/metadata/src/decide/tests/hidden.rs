@@ -113,6 +113,10 @@ fn the_restore_of_a_cluster_keeps_its_bytes() {
     write(image, &records, &["klamm.restored.began=9", "klamm.restored.url=s3://a", "klamm.restored.time="]);
     assert_eq!(RestoreRequest::began(image), Some(Wall(9)));
 
+    assert!(!RestoreRequest::began_as_drill(image));
+    write(image, &[RestoreRequest::mark_as_drill()], &["klamm.restored.drill=true"]);
+    assert!(RestoreRequest::began_as_drill(image));
+
     let records = Origin::begin_cluster(Some(&POINT.into()));
     write(image, &records, &[&format!("klamm.restore.point={POINT}"), "klamm.restore.stage=importing"]);
     write(image, &[Origin::accept_loss("a, b")], &["klamm.restore.accepted.loss=a, b"]);
