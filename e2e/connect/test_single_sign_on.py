@@ -243,7 +243,7 @@ def test_groups_count_at_each_broker_and_its_registry(company):
 
         schema = ["-", "--type=avro", "--registry", company.endpoints["registry_urls"][number]]
         company.klamm("schemas", "register", f"pay.{number}-value", *schema, stdin='"int"')
-        assert "denied" in company.refusal("schemas", "register", f"shop.{number}-value", *schema, stdin='"int"')
+        assert "Write" in company.refusal("schemas", "register", f"shop.{number}-value", *schema, stdin='"int"')
 
 
 def check_worker(company, folder):
