@@ -145,9 +145,9 @@ pub fn broker_settings(
         let listen = if node.has(Role::Broker) { listen } else { Ipv4Addr::LOCALHOST.into() };
         set("klamm.registry.listener", registry.address(listen, id));
 
-        // A cluster that advertises only local names, as in Compose, is not meant for other machines.
+        // Other machines may use names that are not known here. Compose's cluster is not meant for them.
         let hosts = access.addresses.hosts();
-        if hosts.first().is_some_and(|host| host == "localhost" || host == "127.0.0.1") {
+        if access.addresses.listen.is_loopback() || hosts[0] == "127.0.0.1" {
             settings.entry("klamm.registry.allowed.hosts".to_owned()).or_insert_with(|| hosts.join(","));
         }
     }

@@ -11,7 +11,7 @@ use hyper::{HeaderMap, Method};
 use std::net::{Ipv4Addr, Ipv6Addr};
 
 /// Nobody can register a name below these, so no site has one.
-const PRIVATE_DOMAINS: [&str; 3] = ["internal", "local", "svc"];
+const PRIVATE_DOMAINS: [&str; 5] = ["internal", "lan", "local", "localdomain", "svc"];
 
 /// The headers of a request that name its sender.
 #[derive(Clone, Copy, Debug, Default)]
@@ -100,10 +100,11 @@ pub fn check_api(
     if is_form && sender.is_foreign() { Err(Refusal::Form) } else { Ok(()) }
 }
 
-/// True for names such as those of containers and Services. Compose's networks have an underscore.
+/// True for names such as those of containers, Services and this machine. Compose's networks have an underscore.
 fn is_private(host: &str) -> bool {
     let name = split_port(host).0.trim_end_matches('.').to_ascii_lowercase();
     name.rsplit_once('.').is_none_or(|(_, top)| PRIVATE_DOMAINS.contains(&top) || top.contains('_'))
+        || name.eq_ignore_ascii_case(&klamm_world::real::platform::hostname())
 }
 
 fn is_allowed<'a>(host: &str, allowed: impl Iterator<Item = &'a str>) -> bool {

@@ -114,11 +114,6 @@ impl Users {
         self.accepts_scram_users && !self.passwords.contains_key(user)
     }
 
-    #[must_use]
-    pub fn has_password(&self, user: &str) -> bool {
-        self.passwords.contains_key(user)
-    }
-
     /// Checks name and password. The time does not depend on whether the user exists.
     pub fn authenticate(&self, message: &Message) -> Result<(), AuthenticationError> {
         let known = self.passwords.get(&message.user);
