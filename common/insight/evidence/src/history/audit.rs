@@ -57,7 +57,7 @@ impl AuditResult {
     #[must_use]
     pub fn of_http(status: u16) -> Self {
         match status {
-            ..400 => Self::Succeeded,
+            ..=399 => Self::Succeeded,
             401 | 403 => Self::Denied,
             500.. => Self::Unknown,
             _ => Self::Failed,
