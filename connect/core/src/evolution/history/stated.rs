@@ -239,12 +239,14 @@ impl Entry {
         self.identity.name.chars().flat_map(char::to_lowercase).eq(name.chars().flat_map(char::to_lowercase))
     }
 
-    /// A column of text could hold any later type, but would never equal its source again.
-    fn can_hold(&self, field: &DeclaredField, is_later: bool) -> bool {
+    /// A column of text could hold any later type, but would never equal its source again. That matters only after
+    /// DDL: settings change types without sending the rows again.
+    fn can_hold(&self, field: &DeclaredField, is_later: bool, is_ddl: bool) -> bool {
         let types = if is_later { (self.kind, field.kind) } else { (field.kind, self.kind) };
 
         match types {
             _ if self.presence == Presence::Unseen || self.kind == field.kind => true,
+            (old, new) if !is_ddl => old.zip(new).is_none_or(|(old, new)| old.join(new).is_some()),
             (Some(ColumnType::Text), new) => new == Some(ColumnType::Formatted),
             (Some(old), Some(new)) => new != ColumnType::Boolean && old.join(new).is_some(),
             _ => false,
@@ -275,9 +277,10 @@ impl Transition {
             found[place] = self.history.find_by_id(&ids[place], &fields[place], &found, is_current);
         }
 
+        let is_ddl = self.history.lineage.is_some_and(|known| known.version != stamp.version);
         let mut placed = Vec::new();
         for ((field, id), known) in fields.iter().zip(ids).zip(&found) {
-            let at = self.place_field(field, id, *known, is_current);
+            let at = self.place_field(field, id, *known, is_current, is_ddl);
             if is_current && !self.history.entries[at].is_named(&field.identity.name) {
                 self.clear_name(&field.identity.name);
                 self.rename(at, &field.identity.name);
@@ -293,18 +296,20 @@ impl Transition {
         id: ColumnId,
         known: Option<usize>,
         is_current: bool,
+        is_ddl: bool,
     ) -> usize {
         let entries = &mut self.history.entries;
         if let Some(at) = known {
             entries[at].stated.id.get_or_insert_with(|| id.clone());
-            if entries[at].can_hold(field, is_current) {
+            if entries[at].can_hold(field, is_current, is_ddl) {
                 return at;
             }
             entries[at].stated.has_former_type = is_current;
         }
 
         let has_former_type = known.is_some() && !is_current;
-        let fits = |entry: &Entry| entry.stated.id.as_ref() == Some(&id) && entry.can_hold(field, false);
+        let fits =
+            |entry: &Entry| entry.stated.id.as_ref() == Some(&id) && entry.can_hold(field, false, is_ddl);
         if has_former_type && let Some(at) = entries.iter().position(fits) {
             return at;
         }

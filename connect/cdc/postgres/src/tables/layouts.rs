@@ -1,0 +1,174 @@
+//! Makes the layout of a table for the stream and for queries.
+
+use super::Tables;
+use crate::{
+    catalog::{self, Definition, TableSummary},
+    layout::{Layout, Sources},
+    pgoutput::{Relation, ReplicaIdentity},
+    publication,
+    server::Context,
+    visibility::View,
+};
+use klamm_cdc::{alterations, coverage};
+use klamm_connect_api::{Error, Result};
+use klamm_connect_core::evolution::Stamp;
+use std::{collections::HashMap, time::Duration};
+
+impl Tables {
+    /// Takes a relation of the stream, and returns true if it is a captured table that is new or has changed.
+    pub async fn announce(&mut self, context: &mut Context, relation: Relation) -> Result<bool> {
+        let oid = relation.oid;
+        let name = relation.table_name();
+        self.observe_name(oid, &name);
+
+        if !publication::is_captured(&context.config, &name)? {
+            self.observe_absence(oid);
+            self.layouts.insert(oid, None);
+            return Ok(false);
+        }
+
+        self.wait_for_catalog(context).await?;
+        let definition = catalog::describe(context, oid, &relation.columns).await?;
+        let stamp = self.stamp(context, &relation, &definition).await?;
+        let mut layout = self.build(context, relation, &definition, stamp)?;
+        if layout.table.key.is_empty() {
+            self.observe_key(oid, false);
+        }
+
+        let has_changed = match self.layouts.get(&oid) {
+            Some(Some(last)) if last.table == layout.table => {
+                layout.table = last.table.clone();
+                false
+            }
+            Some(_) => true,
+            None => self.listed.get(&name).is_none_or(|(table, _)| table.oid != oid),
+        };
+        self.layouts.insert(oid, Some(layout));
+        Ok(has_changed)
+    }
+
+    async fn stamp(
+        &mut self,
+        context: &mut Context,
+        relation: &Relation,
+        definition: &Definition,
+    ) -> Result<Option<Stamp>> {
+        let name = relation.table_name();
+        if !self.is_under_root(definition) {
+            self.observe_columns(context, &HashMap::from([(relation.oid, name.clone())])).await?;
+        }
+
+        let known = self.remembered.entry(relation.oid).or_default();
+        let before = known.columns.clone();
+        let Some((stamp, altered)) = known.columns.announce(&relation.columns, &definition.attributes) else {
+            return Ok(None);
+        };
+
+        if known.columns != before || !altered.is_empty() {
+            self.encoded = None;
+        }
+        if let Some(cause) =
+            alterations::reread_or_report(&context.config, &context.remarks, &name, &altered)?
+        {
+            known.due = Some((View::take(&mut context.connection).await?.flushed.0, cause));
+        }
+        Ok(Some(stamp))
+    }
+
+    /// The stream also announces a partition whose rows have the name of its root.
+    fn is_under_root(&self, definition: &Definition) -> bool {
+        self.is_via_root && definition.ancestors.as_ref().is_none_or(|names| !names.is_empty())
+    }
+
+    /// For a query. The caller must have locked the table.
+    pub async fn describe(
+        &mut self,
+        context: &mut Context,
+        table: &TableSummary,
+    ) -> Result<(Layout, Definition)> {
+        let name = table.table_name();
+        let definition = catalog::describe(context, table.oid, &[]).await?;
+        let relation = definition.relation(table.oid, &name)?;
+
+        self.observe_columns(context, &HashMap::from([(table.oid, name)])).await?;
+        let stamp = self.remembered.get(&table.oid).and_then(|known| known.columns.stamp());
+        Ok((self.build(context, relation, &definition, stamp)?, definition))
+    }
+
+    /// The transaction that the stream is sending can have created or altered the table.
+    async fn wait_for_catalog(&mut self, context: &mut Context) -> Result<()> {
+        let Some(&xid) = self.unseen.last() else { return Ok(()) };
+
+        for attempt in 0..13 {
+            if self.take_view(context).await?.has_ended(xid) {
+                return Ok(());
+            }
+            tokio::time::sleep(Duration::from_millis(1 << attempt)).await;
+        }
+
+        Err(Error::Retriable(format!(
+            "transaction {xid} has committed, but is not visible yet. It may wait for a synchronous standby: \
+             synchronous_standby_names must name running standbys, and must not match this connector"
+        )))
+    }
+
+    fn build(
+        &mut self,
+        context: &Context,
+        relation: Relation,
+        definition: &Definition,
+        stamp: Option<Stamp>,
+    ) -> Result<Layout> {
+        let name = relation.table_name();
+        self.observe_ancestors(relation.oid, definition.ancestors.as_deref().unwrap_or_default());
+
+        let is_under_root = self.is_under_root(definition);
+        let known = self.remembered.entry(relation.oid).or_default();
+
+        for alias in known.ancestors.iter().filter(|_| !is_under_root).chain(&known.former_names) {
+            coverage::check_alias(
+                &context.config,
+                &name,
+                alias,
+                relation.columns.iter().map(|column| &column.name),
+            )?;
+        }
+
+        let exists = definition.identity.is_some();
+        if !exists && known.key.is_none() && relation.identity == ReplicaIdentity::Full {
+            context.remarks.record_incident(
+                &format!("key of {name}"),
+                format!("{name} was dropped before the connector saw its key, so its last records have none"),
+                "Check the consumers of its topic that need keys.",
+            );
+        }
+
+        // While the stream is behind a change of the table, it still needs the earlier key.
+        if exists && definition.relation(relation.oid, &name)? == relation {
+            let key = definition.attributes.iter().filter(|attribute| attribute.key_position.is_some());
+            let key = Some(key.cloned().collect());
+
+            if known.key != key {
+                known.key = key;
+                self.encoded = None;
+            }
+        }
+
+        let last_key = known.key.as_deref().unwrap_or_default();
+        Layout::new(context, relation, &Sources { definition, last_key, type_names: &self.type_names, stamp })
+    }
+
+    /// Returns the layout for a chunk. The task compares its table with the stream's, so the two share one if they
+    /// can. The catalog also changes without a word in the stream, as when an enum gets a value.
+    pub fn share<'a>(&'a mut self, fresh: &'a mut Layout) -> &'a mut Layout {
+        match self.layouts.get_mut(&fresh.relation.oid) {
+            Some(Some(streamed)) if streamed.relation == fresh.relation => {
+                if streamed.declared != fresh.declared {
+                    streamed.clone_from(fresh);
+                }
+                streamed
+            }
+            _ => fresh,
+        }
+    }
+}
