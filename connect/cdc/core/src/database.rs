@@ -136,6 +136,8 @@ pub struct ListedTable {
     pub is_streamed_whole: bool,
     /// Why it has this identity, if its topic may have older rows.
     pub cause: Option<String>,
+    /// Counts the changes of its foreign keys, around which a cascade can have had no [`Event::Cascade`].
+    pub foreign_keys: u32,
     /// The server leaves out some of its rows or changes, beyond what the connector's settings say.
     pub is_filtered: bool,
 }
@@ -149,6 +151,7 @@ impl ListedTable {
             identity: String::new(),
             is_streamed_whole: false,
             cause: None,
+            foreign_keys: 0,
             is_filtered: false,
         }
     }

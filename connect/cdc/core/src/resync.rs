@@ -3,7 +3,7 @@
 use crate::{
     Config, ListedTable, TableName, alterations,
     records::table_topic,
-    settings::{CONTEXT_HEADERS, IGNORES_DROPPED_PARTITIONS, SKIPPED},
+    settings::{CONTEXT_HEADERS, IGNORES_DROPPED_PARTITIONS, REREAD_CASCADES, SKIPPED},
     snapshot::{Demand, KnownTable, Snapshots},
 };
 use klamm_connect_api::{Deletes, Remarks, Result, SnapshotEvent, SourceTable};
@@ -97,7 +97,7 @@ impl Resyncs {
         let known = known.map(|(known, _)| known);
 
         if let Some(id) = self.requests.remove(&name.to_string()).filter(|id| Some(id) != last_id) {
-            return Ok(self.begin(table, id, "it was requested".to_owned()));
+            return Ok(self.begin(table, id, "it was requested".to_owned(), true));
         }
         let is_resyncing = is_pending && last_id.is_some();
         if !is_wanted && !is_resyncing {
@@ -117,7 +117,13 @@ impl Resyncs {
         };
 
         if !self.config.is_outbox(name)? {
-            return Ok(self.begin(table, uuid::Uuid::new_v4().to_string(), cause));
+            // A snapshot for which no setting asks deletes nothing without consent.
+            let may_delete = match &self.restart {
+                Some(_) => true,
+                None if cause == alterations::CASCADED => self.config.settings.flag(&REREAD_CASCADES),
+                None => self.config.rereads(name)?,
+            };
+            return Ok(self.begin(table, uuid::Uuid::new_v4().to_string(), cause, may_delete));
         }
         // The user has asked for this snapshot, and the events of a gap would be lost without it.
         if self.restart.is_some() || is_pending {
@@ -131,7 +137,7 @@ impl Resyncs {
         Ok(Demand::Nothing)
     }
 
-    fn begin(&mut self, table: &ListedTable, id: String, cause: String) -> Demand {
+    fn begin(&mut self, table: &ListedTable, id: String, cause: String, may_delete: bool) -> Demand {
         self.remarks.state_fact("last repeated snapshot", format!("{}, because {cause}", table.name));
         self.began_at.insert(table.name.clone(), Instant::now());
 
@@ -141,7 +147,8 @@ impl Resyncs {
             has_missed_deletes: self.restart.as_ref().is_some_and(|restart| restart.has_missed_deletes)
                 || alterations::has_missed_deletes(&self.remarks, &table.name, &cause),
             cause,
-            is_same_database: self.restart.as_ref().is_none_or(|restart| restart.is_same_database),
+            is_same_database: may_delete
+                && self.restart.as_ref().is_none_or(|restart| restart.is_same_database),
         });
         Demand::Resync(id)
     }

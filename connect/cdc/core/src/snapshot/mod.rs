@@ -36,6 +36,8 @@ pub struct KnownTable {
     /// It needs another resync after any that is under way, which frequent cascades would otherwise never let end.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_stale: bool,
+    #[serde(default)]
+    foreign_keys: u32,
 }
 
 /// What a listed table gets.
@@ -174,14 +176,17 @@ impl Snapshots {
         listed.sort_by(|(one, _), (other, _)| (one.has_key, &one.name).cmp(&(other.has_key, &other.name)));
 
         let mut ranked = Vec::new();
-        for (ListedTable { name, identity, has_key, is_streamed_whole, .. }, demand) in listed {
+        for (ListedTable { name, identity, has_key, is_streamed_whole, foreign_keys, .. }, demand) in listed {
             let place: Option<usize> = places.get(&name).copied();
             let is_resync = matches!(demand, Demand::Resync(_));
             let same = place.filter(|place| self.tables[*place].identity == identity && !is_resync);
             let is_due = same.map_or(is_resync || !is_streamed_whole, |place| place >= self.scan.done);
             let is_pending = is_due && demand != Demand::Nothing;
 
-            let is_stale = same.is_some_and(|place| self.tables[place].is_stale) && demand != Demand::Nothing;
+            let is_stale = match same.map(|place| &self.tables[place]) {
+                Some(known) => known.is_stale || known.foreign_keys != foreign_keys,
+                None => !is_due && foreign_keys > 0,
+            } && demand != Demand::Nothing;
             let resync = match demand {
                 Demand::Resync(id) => Some(id),
                 _ => same.and_then(|place| self.tables[place].resync.clone()),
@@ -192,7 +197,7 @@ impl Snapshots {
             }
             ranked.push((
                 (is_pending, same.unwrap_or(usize::MAX)),
-                KnownTable { name, identity, has_key, resync, is_stale },
+                KnownTable { name, identity, has_key, resync, is_stale, foreign_keys },
             ));
         }
         ranked.sort_by_key(|(rank, _)| *rank);

@@ -138,9 +138,10 @@ async fn each_repeated_snapshot_is_a_resync_and_an_outbox_gets_none() {
     for (settings, identity, rows, events) in [
         ("", "", 4, ""),
         ("snapshot.mode=always", "", 4, "began s.a, ended s.a"),
-        ("", "altered", 4, "began s.a, ended s.a"),
+        ("", "replaced", 4, "doubted s.a, ended s.a"),
+        ("klamm.reread.on.alter=true", "altered", 4, "began s.a, ended s.a"),
         (OUTBOX, "returned", 0, ""),
-        (&elsewhere, "altered", 4, "began s.a, ended s.a"),
+        (&elsewhere, "altered", 4, "doubted s.a, ended s.a"),
         ("", "reset", 4, "doubted s.a, ended s.a"),
     ] {
         pipeline.server.0.lock().identity = identity.into();

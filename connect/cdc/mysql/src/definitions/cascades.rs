@@ -8,7 +8,6 @@ use std::collections::{BTreeSet, HashMap};
 
 /// Each costs a round trip, for which the stream waits.
 const TABLES_PER_REVIEW: usize = 100;
-const CHANGED: &str = "its foreign keys have changed";
 
 /// The captured tables to which the changes of one table cascade.
 #[derive(Default)]
@@ -113,14 +112,15 @@ impl Definitions {
 
         // The server shows today's foreign keys. The stream may have passed changes of a new parent, or may still
         // have those of a former one ahead.
-        let capture = &self.state.captures[name];
-        if capture.parents != parents {
-            let cause =
-                capture.cause.clone().or_else(|| capture.is_streamed_whole.then(|| CHANGED.to_owned()));
-            self.renew(name, cause)?;
+        if self.state.captures[name].parents != parents {
+            self.suspect_cascade(name);
             self.edit().captures.entry(name.clone()).or_default().parents = parents;
         }
         Ok(())
+    }
+
+    fn suspect_cascade(&mut self, name: &TableName) {
+        self.edit().captures.entry(name.clone()).and_modify(|capture| capture.foreign_keys += 1);
     }
 
     /// Takes each DDL statement, and the captured tables that it has altered.
@@ -135,7 +135,7 @@ impl Definitions {
         // No review may have seen the dropped key.
         for name in altered.iter().filter(|_| has_word(&["DROP"]) && has_word(&["FOREIGN", "CONSTRAINT"])) {
             if self.server.config.may_repeat(&shared_name(name))? {
-                self.renew(name, Some(CHANGED.to_owned()))?;
+                self.suspect_cascade(name);
             }
         }
         Ok(())

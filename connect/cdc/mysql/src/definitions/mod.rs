@@ -426,10 +426,16 @@ impl Definitions {
         let names = self.state.captures.keys().chain(waiting);
 
         let listed = names.filter(|name| self.table(name).is_none_or(|table| !table.sequence)).map(|name| {
-            let Capture { identity, is_streamed_whole, cause, .. } =
+            let Capture { identity, is_streamed_whole, cause, foreign_keys, .. } =
                 self.state.captures.get(name).cloned().unwrap_or_default();
             let has_key = self.table(name).is_none_or(|table| !table.key().is_empty());
-            ListedTable { identity, is_streamed_whole, cause, ..ListedTable::new(shared_name(name), has_key) }
+            ListedTable {
+                identity,
+                is_streamed_whole,
+                cause,
+                foreign_keys,
+                ..ListedTable::new(shared_name(name), has_key)
+            }
         });
         listed.collect()
     }

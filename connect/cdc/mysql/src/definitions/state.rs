@@ -26,6 +26,9 @@ pub struct Capture {
     /// The foreign keys whose cascades reach it.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub parents: BTreeSet<Reference>,
+    /// See [`klamm_cdc::ListedTable::foreign_keys`].
+    #[serde(default)]
+    pub foreign_keys: u32,
 }
 
 #[derive(Default)]
@@ -120,7 +123,7 @@ mod tests {
         let definitions = fixture["definitions"].as_str().unwrap();
         let state = super::State::decode(definitions).unwrap();
         assert_eq!(
-            state.encode(),
+            state.encode().replace(r#","foreign_keys":0"#, ""),
             definitions.replace(r#","added":["cost"]"#, "").replace(r#","added":[]"#, "")
         );
 
