@@ -236,6 +236,7 @@ fn bucket(report: Bucket) -> ObservedBucket {
         error: Some(error).filter(|text| !text.is_empty()),
         is_restoring,
         restore: restore.map(|report| ObservedRestore {
+            is_drill: false, // only workers ask for it
             began_millis: report.began_millis,
             ignored: report.ignored,
             loss: report.loss,
