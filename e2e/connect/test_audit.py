@@ -176,6 +176,8 @@ def test_the_worker_records_each_route(tmp_path):
     send("POST", "/connectors/out/restart")
     send("PUT", "/connectors/out/config", config)
     send("PATCH", "/connectors/out/config", {"note": SECRET})
+    for job in ("resync", "verify"):
+        send("POST", f"/connectors/out/{job}", {"tables": ["none"]}, "failed")
     for action in ("topics/reset", "pause", "resume", "stop"):
         send("PUT", f"/connectors/out/{action}")
     eventually("the task has stopped", lambda: not tasks())
