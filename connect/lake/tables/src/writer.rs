@@ -182,12 +182,12 @@ impl Writer {
         Ok(())
     }
 
-    /// After a failure the writer must be dropped.
+    #[cfg(test)]
     pub async fn commit(&mut self) -> Result<()> {
         self.commit_without(&[]).await
     }
 
-    /// The commit also deletes the stored rows of these keys.
+    /// The commit also deletes the stored rows of these keys. After a failure the writer must be dropped.
     pub async fn commit_without(&mut self, deleted: &[Digest]) -> Result<()> {
         let mut progress = self.progress.successor(random());
         progress.tombstones = self.tombstones.write(&self.table, progress.commit).await?;
