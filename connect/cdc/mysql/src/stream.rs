@@ -24,6 +24,9 @@ use std::{collections::HashMap, sync::Arc, time::Duration};
 /// The server gives a table a new id whenever it opens it anew.
 const TARGETS_MAX: usize = 4096;
 
+/// A table map, with its table and the target that was made for it. `None` is for rows that are left out.
+type MappedTable = (Box<[u8]>, TableName, Option<Target>);
+
 pub struct Stream {
     pub server: Arc<Server>,
     /// For queries.
@@ -40,8 +43,8 @@ pub struct Stream {
     pub events: Vec<Event>,
     piece: Option<Piece>,
     provenance: Provenance,
-    /// By table id, with the table map for which each was made. `None` is for rows that are left out.
-    targets: HashMap<u64, (Box<[u8]>, TableName, Option<Target>)>,
+    /// By table id.
+    targets: HashMap<u64, MappedTable>,
 }
 
 impl Stream {
