@@ -21,7 +21,7 @@ const PUBLIC: [&str; 6] =
     ["name", "connector.class", "tasks.max", "topics", "topics.regex", "table.commit.interval.ms"];
 
 /// The fields with the texts of a connector.
-const TEXTS: [&str; 4] = ["trace", "facts", "notices", "progress"];
+const TEXTS: [&str; 6] = ["trace", "facts", "notices", "progress", "failure", "reasons"];
 
 /// A shorter value occurs in too many harmless words.
 const SEARCHED_BYTES_MIN: usize = 4;
@@ -44,16 +44,18 @@ pub fn is_secret(worker: &Worker, config: &Properties, name: &str, value: &str) 
     }
 }
 
-/// Returns the values that no text about this connector may repeat.
-fn secrets_of(worker: &Worker, config: &Properties) -> Secrets {
+/// Returns the values that no text about these connectors may repeat.
+fn secrets_of<'a>(worker: &Worker, configs: impl IntoIterator<Item = &'a Properties>) -> Secrets {
     let mut secrets = Secrets::default();
-    for (name, value) in config {
-        let mut values = worker.settings.providers.values_in(value);
-        values.extend(is_secret(worker, config, name, value).then(|| value.clone()));
+    for config in configs {
+        for (name, value) in config {
+            let mut values = worker.settings.providers.values_in(value);
+            values.extend(is_secret(worker, config, name, value).then(|| value.clone()));
 
-        for value in values.iter().filter(|value| value.trim().len() >= SEARCHED_BYTES_MIN) {
-            secrets.add(value);
-            secrets.learn(name, value);
+            for value in values.iter().filter(|value| value.trim().len() >= SEARCHED_BYTES_MIN) {
+                secrets.add(value);
+                secrets.learn(name, value);
+            }
         }
     }
     secrets
@@ -61,7 +63,7 @@ fn secrets_of(worker: &Worker, config: &Properties) -> Secrets {
 
 /// Like [`check_connector`], with messages for an answer.
 pub async fn check(worker: &Worker, config: &Properties) -> (Settings, Vec<Problem>) {
-    let secrets = secrets_of(worker, config);
+    let secrets = secrets_of(worker, [config]);
     let (settings, mut problems) = check_connector(&worker.settings, &worker.plugins, config).await;
     for problem in &mut problems {
         problem.message = secrets.hide_known(&problem.message);
@@ -99,6 +101,12 @@ pub fn conceal(request: &Request, answer: Answer) -> Answer {
     let path: Vec<&str> = request.path.iter().map(String::as_str).collect();
     let own = view(path.get(1).copied().unwrap_or_default());
 
+    // These answers repeat the errors of several connectors.
+    if matches!(path[..], ["iceberg", ..] | ["connectors", _, "resync" | "verify"]) {
+        let configs = request.worker.configs.read().connectors().clone();
+        own.secrets.get_or_init(|| secrets_of(&request.worker, configs.values().map(|config| &**config)));
+    }
+
     let mut reply = answer.map_err(|failure| match failure {
         // It repeats only the path. To hide a part of that would confirm a guessed password.
         Failure(404, _) => failure,
@@ -119,10 +127,7 @@ pub fn conceal(request: &Request, answer: Answer) -> Answer {
         ["connectors", _, "offsets" | "topics"] => {}
         ["tables", _] if reply.status >= 500 => own.rewrite_texts(body),
         ["connectors" | "tables", ..] => own.conceal(body),
-        ["iceberg", ..] if reply.status >= 500 => {
-            let names = Vec::from_iter(request.worker.configs.read().connectors().keys().cloned());
-            names.iter().for_each(|name| view(name).rewrite_texts(&mut body["error"]["message"]));
-        }
+        ["iceberg", ..] if reply.status >= 500 => own.rewrite_texts(&mut body["error"]["message"]),
         _ => {}
     }
     Ok(reply)
@@ -188,6 +193,6 @@ impl View<'_> {
     }
 
     fn without_secrets(&self, text: &str) -> String {
-        self.secrets.get_or_init(|| secrets_of(&self.request.worker, &self.config)).hide_known(text)
+        self.secrets.get_or_init(|| secrets_of(&self.request.worker, [&*self.config])).hide_known(text)
     }
 }
