@@ -11,7 +11,6 @@ from pathlib import Path
 from threading import Thread
 from urllib.parse import urlencode
 
-import pytest
 from confluent_kafka import Producer
 from harness.klamm import Cluster, Worker, klamm, program, write_properties
 from harness.nodes import start_all
@@ -206,7 +205,6 @@ class Person:
         return {name: unescape(value) for name, value in fields}
 
 
-@pytest.mark.long
 def test_the_console_records_each_route(tmp_path):
     cluster = Secured(tmp_path)
     [port] = ports(1)
