@@ -33,7 +33,7 @@ def wait_until_equal(database, location, format, *names):
 def test_a_resync_undoes_what_another_engine_has_written(tmp_path, cluster, database, mode):
     from deltalake import DeltaTable, write_deltalake
 
-    database.query("create table orders (id int primary key, price int)")
+    database.query("create table orders (id serial primary key, price int)")
     database.query("insert into orders select i, i from generate_series(1, 5000) i")
     polling = source(database, table_whitelist="orders", topic_prefix="db.public.", transforms="key")
     polling |= {"transforms.key.type": "org.apache.kafka.connect.transforms.ValueToKey", "transforms.key.fields": "id"}

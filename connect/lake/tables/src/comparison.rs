@@ -18,7 +18,8 @@ use crate::{
 };
 use arrow_array::RecordBatch;
 use klamm_connect_api::MemoryBudget;
-use klamm_connect_columns::{Datum, Shape};
+use klamm_connect_columns::{Datum, Shape, json};
+use klamm_registry_formats::json::Number;
 use std::collections::{BTreeSet, HashMap, HashSet};
 
 pub struct Expected<'a> {
@@ -30,6 +31,20 @@ pub struct Expected<'a> {
 }
 
 impl Expected<'_> {
+    /// A decimal column that has become a string keeps the trailing zeros of its former scale.
+    fn is_same(&self, field: &str, stored: &str, wanted: &str) -> bool {
+        let is_decimal =
+            matches!(self.row.shape.field(field), Some(Shape::Decimal { .. } | Shape::VariableDecimal));
+        let numbers = [stored, wanted].map(|text| text.trim_matches('"'));
+        let is_number =
+            |text: &&str| matches!(json::parse(text.as_bytes()), Ok(Datum::Long(_) | Datum::Number(_)));
+
+        stored == wanted
+            || (is_decimal
+                && numbers.iter().all(is_number)
+                && Number::new(numbers[0]) == Number::new(numbers[1]))
+    }
+
     /// Some formats leave out the members that are null.
     fn fields(&self) -> impl Iterator<Item = &str> {
         let slots = if let Shape::Struct(slots) = &self.row.shape { &slots[..] } else { &[] };
@@ -93,7 +108,9 @@ impl Comparison {
                     columns.key(at).and_then(|key| suspects.get(&digest(&[key]))).into_iter().flatten()
                 {
                     let wanted = read_values(&sealed.batch, row, &compared)?;
-                    let changed = (0..compared.len()).filter(|field| stored[*field] != wanted[*field]);
+                    let changed = (0..compared.len()).filter(|&field| {
+                        !expected[row].is_same(&compared[field].field, &stored[field], &wanted[field])
+                    });
 
                     differing[row] = changed.map(|field| compared[field].field.clone()).collect();
                     differing[row].retain(|field| expected[row].fields().any(|own| own == field));
