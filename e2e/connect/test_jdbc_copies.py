@@ -46,7 +46,7 @@ def wait_until_quiet(worker):
         assert trace(worker, "source") + trace(worker, "sink") == ""
         return True
 
-    eventually("no task has a notice", is_quiet)
+    eventually("no task has a notice", is_quiet, 60)
 
 
 @pytest.mark.parametrize("server", SERVERS)

@@ -31,7 +31,7 @@ def restore(folder, database):
 
     for name, table in fixture["tables"].items():
         key, *others = table["columns"]
-        database.query(f"create table {name} ({key} primary key, {', '.join(others)})")
+        database.query(f"drop table if exists {name}; create table {name} ({key} primary key, {', '.join(others)})")
         for row in table["rows"]:
             database.query(f"insert into {name} values ({', '.join(['%s'] * len(row))})", *row)
 

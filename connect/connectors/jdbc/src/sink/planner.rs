@@ -20,7 +20,10 @@ use crate::{
 use klamm_connect_api::{Context, Remarks, SinkRecord};
 use klamm_connect_core::{
     Settings, common,
-    evolution::{self, Arrival, Backfill, DeclaredField, History, Identity, Moment, Role, Stamp, Transition},
+    evolution::{
+        self, Alteration, Arrival, Backfill, DeclaredField, History, Identity, Moment, Role, Stamp,
+        Transition,
+    },
 };
 use std::{
     collections::{BTreeSet, HashMap},
@@ -313,12 +316,12 @@ impl Planner {
         let mut named = self.name(parts);
         let fields = declare(&named);
         let located = self.locate(&stored.history, record, parts);
-        let is_skipped = self.skips_key(table, &stored, &located, record);
+        let mut transition = stored.history.follow_stamp(&fields, arrival, stamp.as_ref());
+        let is_skipped = self.skips_key(table, &stored, &located, &transition.alterations, record);
+        if plan.target.action == Action::Delete {
+            transition = Transition::unchanged(stored.history.clone());
+        }
 
-        let transition = match plan.target.action {
-            Action::Delete => Transition::unchanged(stored.history.clone()),
-            _ => stored.history.follow_stamp(&fields, arrival, stamp.as_ref()),
-        };
         let filled = filled_fields(parts, &transition);
         let Transition { history, alterations, is_settled, targets } = transition;
         let mut state = TableState { history, ..stored.clone() };
@@ -395,17 +398,19 @@ impl Planner {
         table: &Table<'_>,
         state: &TableState,
         located: &Named<'_>,
+        alterations: &[Alteration],
         record: &SinkRecord,
     ) -> bool {
         let Some(stamp) = self.stamp(record).filter(|_| state.follows_key(table)) else { return false };
 
         if !state.history.is_ahead_of(&stamp) {
-            let is_unknown = |(name, part): &(String, &Part)| {
-                let types = state.history.kind(name).zip(fit::field_type(part));
-                table.column(name).is_none()
-                    || types.is_some_and(|(column, field)| column.join(field).is_none())
+            // A delete alters nothing, although its key may be a column that has taken the name of another.
+            let is_unknown = |name: &String| {
+                let is_replaced =
+                    |one: &Alteration| matches!(one, Alteration::SetAside { from, .. } if from == name);
+                table.column(name).is_none() || alterations.iter().any(is_replaced)
             };
-            return record.record.value.value.is_null() && located.iter().any(is_unknown);
+            return record.record.value.value.is_null() && located.iter().any(|(name, _)| is_unknown(name));
         }
 
         let key = state.key();
