@@ -16,7 +16,11 @@ from harness.processes import RUNNING
 from identity_providers import GROUPS, SECRET, Keycloak, MockProvider
 from test_console_forms import ROOT, SCRIPTS, node_modules, start_console
 
-CONNECTOR = """---
+ADDITIONS = """\
+  pools:
+    - {name: brokers, firstId: 0, replicas: 2, roles: [broker]}
+    - {name: controllers, firstId: 10, replicas: 1, roles: [controller]}
+---
 apiVersion: klamm.dev/v1alpha1
 kind: Connector
 metadata: {name: printer}
@@ -25,7 +29,7 @@ spec: {clusterRef: {name: orders}, class: FileStreamSink, config: {topics: nothi
 
 
 class Company:
-    """Two brokers, so that one forwards requests. Each group owns the topics with its prefix."""
+    """The controller is no broker, so all changes are forwarded. Each group owns the topics with its prefix."""
 
     def __init__(self, folder, provider, console_port):
         self.folder = folder
@@ -34,8 +38,8 @@ class Company:
 
         example = (ROOT / "manifests/examples/single-sign-on.yaml").read_text()
         example = example.replace("https://login.example.com/realms/shop", provider.url)
-        (folder / "cluster.yaml").write_text(example + CONNECTOR)
-        command = [program("klamm"), "up", "-f", "cluster.yaml", "--brokers=2", "-o", "json", "--port=0"]
+        (folder / "cluster.yaml").write_text(example + ADDITIONS)
+        command = [program("klamm"), "up", "-f", "cluster.yaml", "-o", "json", "--port=0"]
         command += ["--registry-port=0", "--connect-port=0", f"--console-port={console_port}"]
         self.process = Process(command, folder / "up.log", {"KLAMM_OIDC_CLIENT_SECRET": SECRET}, folder).start()
 
@@ -243,7 +247,8 @@ def test_groups_count_at_each_broker_and_its_registry(company):
 
         schema = ["-", "--type=avro", "--registry", company.endpoints["registry_urls"][number]]
         company.klamm("schemas", "register", f"pay.{number}-value", *schema, stdin='"int"')
-        assert "Write" in company.refusal("schemas", "register", f"shop.{number}-value", *schema, stdin='"int"')
+        refusal = company.refusal("schemas", "register", f"shop.{number}-value", *schema, stdin='"int"')
+        assert "needs the permission" in refusal
 
 
 def check_worker(company, folder):
