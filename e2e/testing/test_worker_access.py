@@ -68,7 +68,7 @@ def test_a_token_is_checked_by_the_broker(cluster):
     assert [cluster.call(token, "GET", "/connectors")[0] for token in tokens] == [200, 403, 401]
 
 
-def test_no_answer_has_a_secret_and_a_mask_keeps_it(cluster):
+def test_all_answers_are_masked_and_a_mask_keeps_the_value(cluster):
     cluster.up(spec={"connect": {"config": PROVIDER}})
     owner = cluster.add_user("owner", "Alter")
     Path("provided").write_text("SECRET-3")

@@ -103,6 +103,11 @@ fn is_stale(point: PointRef, time: Wall, limit: Duration) -> bool {
     time.0.saturating_sub(point.time.0) > limit.as_millis() as i64
 }
 
+/// Returns true if the point was stale when the source wrote its last entry.
+pub(crate) fn has_outlived(last: &Entry, point: PointRef) -> bool {
+    last.is_cut_short || is_stale(point, last.written, STALE_AFTER)
+}
+
 /// Returns the time, not after `wanted`, until which the source has run on, if that makes its point stale. The time for
 /// which it was stopped does not count.
 async fn ran_until(
@@ -116,7 +121,7 @@ async fn ran_until(
         return Ok(None);
     }
     let Some(wanted) = wanted.filter(|wanted| *wanted < last.written) else {
-        return Ok((last.is_cut_short || is_stale(point, last.written, STALE_AFTER)).then_some(last.written));
+        return Ok(has_outlived(last, point).then_some(last.written));
     };
 
     let limit = STALE_AFTER + broker.bucket().tick;

@@ -3,7 +3,7 @@
 use super::{Partitions, effective_settings, ids, look_up};
 use crate::{
     Host,
-    choice::{Choice, choose_for_cluster},
+    choice::{Choice, LoadedPoint, choose_for_cluster, has_outlived},
     error::{BucketError, Result, if_present, if_readable},
     history,
     source::Source,
@@ -11,7 +11,7 @@ use crate::{
     store::Store,
     utc,
 };
-use klamm_archive::{MetadataObject, Point, PointRef, names};
+use klamm_archive::{MetadataObject, PointRef, names};
 use klamm_broker_controller::Decision;
 use klamm_metadata::{
     Image, Record,
@@ -225,25 +225,32 @@ impl Import {
     }
 }
 
-/// Compares the backup with the newest metadata in the bucket. Two tasks upload that, and either may be behind.
+/// Compares the backup with the latest restore point. The object `metadata` can be older than the backup, and would
+/// then give false alarms. So it counts only if that point is lost, or if the source has run on without a new one.
 async fn find_revived_access(source: &Source, backup: &Backup) -> Result<Vec<Record>> {
     if source.point.is_none() {
         return Ok(Vec::new());
     }
 
     let store = &source.store;
-    let mut names = vec![names::METADATA.to_owned()];
-    if let Some(latest) = history::last_entry(store).await?.and_then(|last| last.live_point()) {
-        let point = if_readable(store.read(&latest.name.key("point"), Point::decode).await)?;
-        names.extend(point.map(|point| point.metadata.key("metadata")));
+    let mut later = Vec::new();
+    let mut is_stale = true;
+    if let Some(last) = history::last_entry(store).await?
+        && let Some(latest) = last.live_point()
+        && let Some(loaded) = if_readable(LoadedPoint::read(store, latest).await)?
+    {
+        later.push(loaded.backup);
+        is_stale = has_outlived(&last, latest);
+    }
+    if is_stale {
+        let object = if_readable(store.read(names::METADATA, MetadataObject::decode).await)?;
+        later.extend(object.map(|object| object.backup));
     }
 
-    let mut objects = Vec::new();
-    for name in names {
-        objects.extend(if_readable(store.read(&name, MetadataObject::decode).await)?);
+    if later.is_empty() {
+        return Ok(mark_revived_access(&backup.records, None));
     }
-    let latest = objects.iter().max_by_key(|object| object.position);
-    Ok(mark_revived_access(&backup.records, latest.map(|object| &object.backup.records[..])))
+    Ok(later.iter().flat_map(|later| mark_revived_access(&backup.records, Some(&later.records))).collect())
 }
 
 /// The setting exists only in the files of brokers, so a restore cannot bring it.
