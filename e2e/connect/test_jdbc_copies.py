@@ -90,8 +90,8 @@ def test_verify_compares_each_type(tmp_path, cluster, mysql, server, request):
 
     target.query("delete from typed where id = 2")
     target.query("update typed set id = 2")
-    filled = [f"c{n}" for n, value in enumerate(values) if value is not None]
-    assert differences(worker) == [("changed", "id=2", *filled), ("missing", "id=1")]
+    listed = [f"c{n}" for n in range(20)]
+    assert differences(worker) == [("changed", "id=2", *listed), ("missing", "id=1")]
 
 
 @pytest.mark.long
@@ -160,6 +160,8 @@ MIGRATION = [
     (["drop constraint t_pkey, add n serial primary key"], "n, code, a, b", "n"),
     (["drop n, add n text primary key default gen_random_uuid()"], "n, code, a, b", "n"),
     (["drop constraint t_pkey, add primary key (code)", "alter a type date using '2020-01-01'"], "code, a", "code"),
+    (["add m int not null default 0"], "code, m", "code"),
+    (["alter m type int using code", "drop constraint t_pkey, add primary key (m)"], "code, m", "m"),
 ]
 PRIMARY_KEY = """select column_name from information_schema.key_column_usage
                  where table_name = 't_copy' and constraint_name in ('PRIMARY', 't_copy_pkey')"""
@@ -185,8 +187,8 @@ def test_several_tasks_follow_renames_and_new_keys(tmp_path, cluster, server, re
         expected = database.query(f"select {columns} from t order by b")
         wait_for_rows(target, f"select {columns} from t_copy order by b", expected)
         wait_for_rows(target, PRIMARY_KEY, [(key,)])
+        wait_until_quiet(worker)
 
-    wait_until_quiet(worker)
     connect(worker, "verify", "sink")
 
     reset_offsets(worker, "sink")

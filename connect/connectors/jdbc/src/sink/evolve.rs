@@ -94,7 +94,9 @@ pub async fn add_columns(
     now_ms: i64,
 ) -> Result<(), Failure> {
     for (name, part) in named {
-        if table.column(name).is_none() && filled.contains(&part.name) {
+        // The schema of a serial declares the default 0.
+        let is_new_key = part.is_key && state.is_key_due;
+        if table.column(name).is_none() && filled.contains(&part.name) && !is_new_key {
             // MySQL 5.7 has no default for a text.
             let is_filled = match definition::default_of(encoder, part) {
                 Some(default) => match table.add(name, part, Some(&default)).await {
@@ -108,7 +110,7 @@ pub async fn add_columns(
             }
         }
 
-        if table.column(name).is_none() && (!part.is_key || state.is_key_due) {
+        if table.column(name).is_none() && (!part.is_key || is_new_key) {
             table.add(name, part, None).await?;
         }
     }
@@ -133,6 +135,27 @@ pub async fn follow_key(
     }
 }
 
+/// The key is unique in the source, so rows of a mirror that share a value are stale. They lose it until their next
+/// record. In an archive, no record may come.
+pub async fn change_key(
+    table: &mut Table<'_>,
+    state: &mut TableState,
+    is_mirror: bool,
+) -> Result<(), Failure> {
+    let outcome = establish_key(table, state).await;
+    let (Err(Failure { cause: Cause::Other, .. }), Some(key), true) =
+        (&outcome, table.keyset(&state.key()), is_mirror)
+    else {
+        return outcome;
+    };
+
+    let identifies_rows =
+        |column: &Column| state.former_keys.iter().flatten().any(|name| table.column(name) == Some(column));
+    let Some(column) = key.columns.iter().find(|column| !identifies_rows(column)) else { return outcome };
+    table.clear_duplicates(&key, column).await?;
+    establish_key(table, state).await
+}
+
 /// Gives the table the key that its source has stated. It becomes the primary key once all rows have it.
 pub async fn establish_key(table: &mut Table<'_>, state: &mut TableState) -> Result<(), Failure> {
     let Some(key) = table.keyset(&state.key()).filter(|_| !state.former_keys.is_empty()) else {
@@ -140,11 +163,12 @@ pub async fn establish_key(table: &mut Table<'_>, state: &mut TableState) -> Res
     };
 
     if !table.lacks_values(&key).await? {
+        table.replace_key(&key, &[]).await?;
         state.former_keys.clear();
-    }
-    if std::mem::take(&mut state.is_key_due) || state.former_keys.is_empty() {
+    } else if state.is_key_due {
         table.replace_key(&key, &state.former_keys).await?;
     }
+    state.is_key_due = false;
     Ok(())
 }
 

@@ -361,7 +361,7 @@ impl Planner {
                 Evidence { before: &stored.history, after, at: arrival.at, is_from_table, is_stated };
             evolve::widen_columns(table, &named, &evidence).await?;
             if state.is_key_due {
-                evolve::establish_key(table, &mut state).await?;
+                evolve::change_key(table, &mut state, self.settings.flag(&keys::DELETE)).await?;
             } else {
                 evolve::follow_key(table, &alterations, &evidence).await?;
             }
@@ -401,10 +401,13 @@ impl Planner {
         alterations: &[Alteration],
         record: &SinkRecord,
     ) -> bool {
-        let Some(stamp) = self.stamp(record).filter(|_| state.follows_key(table)) else { return false };
+        if stamp_text(record).is_none() || !state.follows_key(table) {
+            return false;
+        }
 
-        if !state.history.is_ahead_of(&stamp) {
-            // A delete alters nothing, although its key may be a column that has taken the name of another.
+        // Only a record that is ahead of the table has alterations.
+        if !alterations.is_empty() {
+            // A delete makes none of them, although its key may be a column that has taken the name of another.
             let is_unknown = |name: &String| {
                 let is_replaced =
                     |one: &Alteration| matches!(one, Alteration::SetAside { from, .. } if from == name);

@@ -145,6 +145,25 @@ impl<'a> Table<'a> {
         Ok(!self.connection.run(Statement::new(sql, &[])).await?.is_empty())
     }
 
+    /// Makes one column of a key NULL in the rows that share their key.
+    pub async fn clear_duplicates(&mut self, key: &Keyset, column: &Column) -> Result<(), Failure> {
+        if !column.is_nullable {
+            self.allow_null(column).await?;
+        }
+
+        let dialect = self.dialect();
+        let table = self.name.quoted(dialect);
+        let names = join(&key.columns, ", ", |column| dialect.quote(&column.name));
+        let shared = format!("SELECT {names} FROM {table} GROUP BY {names} HAVING COUNT(*) > 1");
+
+        // MySQL reads the table of an update only through a derived table.
+        let name = dialect.quote(&column.name);
+        self.define(&format!(
+            "UPDATE {table} SET {name} = NULL WHERE ({names}) IN (SELECT * FROM ({shared}) d)"
+        ))
+        .await
+    }
+
     /// With `former_keys`, the key allows NULL, and each of them gets an index. The database refuses a key that is not
     /// unique in the existing rows.
     pub async fn replace_key(&mut self, key: &Keyset, former_keys: &[Vec<String>]) -> Result<(), Failure> {
