@@ -135,10 +135,12 @@ impl Store {
 
     fn failure(&self, error: ObjectError) -> Error {
         let url = self.objects.url();
+        let located = |cause: String| if cause.starts_with(url) { cause } else { format!("{url}: {cause}") };
+
         match error {
-            ObjectError::Unavailable(cause) => Error::Retriable(format!("{url}: {cause}")),
+            ObjectError::Unavailable(cause) => Error::Retriable(located(cause)),
             // The next task reads the credentials again, which may have been rotated.
-            ObjectError::Refused(cause) => Error::Restart(format!("{url}: {cause}")),
+            ObjectError::Refused(cause) => Error::Restart(located(cause)),
             ObjectError::Archived => Error::Fatal(format!("{url}: {error}")),
             ObjectError::Conflict | ObjectError::NotFound => {
                 Error::Restart(format!("somebody else has changed {url}/{}", self.plan_key))
