@@ -137,7 +137,11 @@ async fn explain_stream_failure(context: &mut Context, failure: Failure) -> Erro
             "{cause}. For a new slot and snapshot, set snapshot.mode=when_needed, or reset the connector's offsets"
         ));
     }
-    Slot::remove(context).await.map_or_else(Error::from, |()| Error::Retriable(cause))
+
+    // PostgreSQL 18 only warns, and streams on.
+    Slot::remove(context, failure.state() == "55000")
+        .await
+        .map_or_else(Error::from, |()| Error::Retriable(cause))
 }
 
 /// Fails if the server cannot stream, or not yet.
@@ -167,7 +171,7 @@ async fn find_usable_slot(context: &mut Context, is_resumed: bool) -> Result<Opt
     let starts_over = !is_resumed && context.config.snapshot_mode != SnapshotMode::NoData;
     let is_suspect = slot.as_ref().is_some_and(|slot| slot.may_precede_publication);
     if starts_over && is_suspect && Ownership::read(context).await?.is_own() {
-        Slot::remove(context).await?;
+        Slot::remove(context, false).await?;
         return Ok(None);
     }
     Ok(slot)

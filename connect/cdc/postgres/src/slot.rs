@@ -83,10 +83,24 @@ impl Slot {
         }
     }
 
-    pub async fn remove(context: &mut Context) -> Result<(), Failure> {
-        let sql =
-            format!("SELECT pg_drop_replication_slot({})", literal(context.config.settings.text(&SLOT)));
-        context.connection.query(&sql).await.map(drop)
+    /// `is_streaming` says that this session's stream still holds the slot. The server takes a moment to release it.
+    pub async fn remove(context: &mut Context, is_streaming: bool) -> Result<(), Failure> {
+        let name = literal(context.config.settings.text(&SLOT));
+        if is_streaming {
+            let sql = format!(
+                "SELECT pg_terminate_backend(active_pid) FROM pg_replication_slots WHERE slot_name = {name}"
+            );
+            context.connection.query(&sql).await?;
+        }
+
+        let mut attempts = 0..20;
+        loop {
+            match context.connection.query(&format!("SELECT pg_drop_replication_slot({name})")).await {
+                Err(failure) if failure.state() == "55006" && attempts.next().is_some() => {}
+                outcome => return outcome.map(drop),
+            }
+            tokio::time::sleep(Duration::from_millis(250)).await;
+        }
     }
 
     pub fn invalidation(&self) -> Option<String> {
