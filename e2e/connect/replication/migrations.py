@@ -1,10 +1,13 @@
 """A workload whose changes no stream of rows describes, so that its copies need resyncs."""
 
-from replication.workload import Workload
+from replication.workload import TYPES, Workload
 
 
 class Migrations(Workload):
     """The column `id` stays unique, whatever the key is."""
+
+    # The lake rightly reports that such a decimal becomes a string. test_cdc_faults.py has it.
+    types = tuple(kind for kind in TYPES if kind != "decimal(65,30)")
 
     def __init__(self, source, seed, partitions):
         self.surrogate = None

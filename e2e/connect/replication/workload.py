@@ -24,6 +24,8 @@ TYPES = {
 class Workload:
     """A `hard` one also makes changes that no sink can follow. Each change of a row gives it a higher `revision`."""
 
+    types = tuple(TYPES)
+
     def __init__(self, database, source, seed, hard, partitions):
         self.database = database
         self.source = source
@@ -119,7 +121,7 @@ class Workload:
         """Change events show that a column of the same name is another one only if they are read in order."""
         may_return = self.dropped and (self.partitions == 1 or not self.source.reads_log)
         name = self.dropped.pop() if may_return else f"c{self.next_number()}"
-        self.columns[name] = self.random.choice(list(TYPES))
+        self.columns[name] = self.random.choice(self.types)
 
         has_default = self.random.random() < 0.6
         if has_default and self.random.random() < 0.5:
@@ -142,7 +144,7 @@ class Workload:
         self.retype([(name, narrower[kind]) for name, kind in self.columns.items() if kind in narrower])
 
     def retype(self, choices):
-        if choices:
+        if choices := [(name, kind) for name, kind in choices if kind in self.types]:
             name, kind = self.random.choice(choices)
             self.columns[name] = kind
             self.alter(
