@@ -134,7 +134,10 @@ impl Finder<'_> {
         let former = state.former_keys.iter().find(|former| is_same_key(former, &own_key));
         let is_whole = plan.target.keys == key.len() || state.follows_key(table);
         let found = plan.target.positions(former.unwrap_or(&plan.target.conflict)).filter(|_| is_whole);
-        let finding = found.unwrap_or_default();
+
+        // The record is older than all keys that still have an index. Its row has the newest that the record has.
+        let by_values = || state.former_keys.iter().find_map(|former| plan.target.positions(former));
+        let finding = found.or_else(by_values).unwrap_or_default();
 
         let mut positions = finding.clone();
         if self.depth == Depth::Values {
