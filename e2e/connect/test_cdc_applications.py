@@ -73,7 +73,7 @@ def plain(value):
     """The drivers and the lake have different types for JSON, UUIDs and times."""
     if isinstance(value, str):
         with suppress(ValueError):
-            value = json.loads(value)
+            return plain(json.loads(value))  # a driver may have decoded a JSON string already
     if isinstance(value, dict | list):
         return json.dumps(value, sort_keys=True)
     if isinstance(value, datetime.datetime) and value.tzinfo:
