@@ -47,6 +47,8 @@ pub enum SnapshotEvent {
         is_same_database: bool,
         /// True if keys may have ended without a delete event. Other consumers than copies then keep them.
         has_missed_deletes: bool,
+        /// True if its only cause is a logged change of a parent row. That can well leave the table empty.
+        is_cascade: bool,
     },
     Ended {
         table: String,

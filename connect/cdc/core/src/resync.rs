@@ -146,6 +146,7 @@ impl Resyncs {
             id: id.clone(),
             has_missed_deletes: self.restart.as_ref().is_some_and(|restart| restart.has_missed_deletes)
                 || alterations::has_missed_deletes(&self.remarks, &table.name, &cause),
+            is_cascade: cause == alterations::CASCADED,
             cause,
             is_same_database: may_delete
                 && self.restart.as_ref().is_none_or(|restart| restart.is_same_database),

@@ -75,6 +75,7 @@ impl Snapshots {
             // Each deletion after polling needs consent, whatever this says.
             is_same_database: true,
             has_missed_deletes: false,
+            is_cascade: false,
         });
     }
 

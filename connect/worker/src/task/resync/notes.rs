@@ -68,6 +68,8 @@ pub struct Snapshot {
     /// The id of the last snapshot that may have come from another database than the records before it.
     pub database: Option<String>,
     pub has_missed_deletes: bool,
+    /// Only cascades have removed rows since the copies were last repaired.
+    pub may_be_empty: bool,
     pub from: Mark,
     pub to: Option<Mark>,
     /// The sinks that existed at its end.

@@ -276,7 +276,8 @@ impl<'a> CopyKeeper<'a> {
             return Err(DataError("the topic is newer than the snapshot".to_owned()).into());
         }
 
-        let proof = Proof { from: from.offsets(topic), to: to.offsets(topic) };
+        let proof =
+            Proof { from: from.offsets(topic), to: to.offsets(topic), may_be_empty: snapshot.may_be_empty };
         let is_behind = engine::lag(&site::committed(self.run, self.resolved).await?, &proof.to) > 0;
         if (!is_behind || self.rounds.load(Relaxed).is_multiple_of(ROUNDS_PER_LOG_CHECK))
             && !(from.is_intact(cluster, topic).await? && to.is_intact(cluster, topic).await?)

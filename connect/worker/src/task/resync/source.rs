@@ -14,7 +14,7 @@ use crate::{
     worker::Resolved,
 };
 use klamm_connect_api::{Result, SnapshotEvent, SourceTask};
-use klamm_connect_client::VerifyState;
+use klamm_connect_client::{CopyState, VerifyState};
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
@@ -104,9 +104,8 @@ impl<'a> SnapshotKeeper<'a> {
                 SnapshotEvent::Ended { .. } => continue,
             };
             let last = changed.get(&place).or(board.snapshots.get(&place)).cloned().unwrap_or_default();
-            let request = board.open_request(&place).map(|request| &request.id);
 
-            if let Some(next) = self.next_snapshot(event, last, request).await? {
+            if let Some(next) = self.next_snapshot(&board, &place, event, last).await? {
                 self.known.insert(place.table.clone(), next.id.clone());
                 changed.insert(place, next);
             }
@@ -116,11 +115,15 @@ impl<'a> SnapshotKeeper<'a> {
 
     async fn next_snapshot(
         &self,
+        board: &Board,
+        place: &Place,
         event: &SnapshotEvent,
         last: Snapshot,
-        request: Option<&String>,
     ) -> Result<Option<Snapshot>> {
-        let SnapshotEvent::Began { table, id, cause, is_same_database, has_missed_deletes } = event else {
+        let request = board.open_request(place).map(|request| &request.id);
+        let SnapshotEvent::Began { table, id, cause, is_same_database, has_missed_deletes, is_cascade } =
+            event
+        else {
             let is_open = request.is_some() || (!last.id.is_empty() && last.is_running());
             let failure = Some("the table is no longer captured".to_owned());
             let request = request.cloned().or(last.request.clone());
@@ -129,6 +132,13 @@ impl<'a> SnapshotKeeper<'a> {
         if *id == last.id {
             return Ok(None);
         }
+
+        // This snapshot also stands for the last one, unless all copies have decided about that.
+        let has_decided = |sink: &String| {
+            let report = board.report(&place.in_sink(sink), &last.id);
+            report.is_some_and(|report| !report.state.is_running() && report.state != CopyState::Failed)
+        };
+        let is_decided = last.id.is_empty() || (last.to.is_some() && last.sinks.iter().all(has_decided));
 
         // A request that the task has not heard of stays open, because the user's consent is for its id.
         let served =
@@ -140,6 +150,7 @@ impl<'a> SnapshotKeeper<'a> {
             cause: cause.clone(),
             database: if *is_same_database { last.database } else { Some(id.clone()) },
             has_missed_deletes: *has_missed_deletes || (last.has_missed_deletes && last.to.is_none()),
+            may_be_empty: *is_cascade && (is_decided || last.may_be_empty),
             ..Snapshot::default()
         };
 

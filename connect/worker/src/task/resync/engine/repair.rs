@@ -8,6 +8,7 @@ use klamm_connect_client::{CopyResync, CopyState};
 pub struct Proof {
     pub from: Offsets,
     pub to: Offsets,
+    pub may_be_empty: bool,
 }
 
 /// The sink must have committed `proof.to`. Also returns the doubts for which rows were kept.
@@ -26,7 +27,7 @@ pub async fn repair(
 
     let surplus = census.sweep(site, &[]).await?;
     let mut doubts = census.doubts(&surplus);
-    doubts.extend(is_empty.then_some(Doubt::EmptyTable));
+    doubts.extend((is_empty && !proof.may_be_empty).then_some(Doubt::EmptyTable));
 
     let mut report = CopyResync {
         state: CopyState::Done,

@@ -130,7 +130,7 @@ impl World {
         }
 
         self.drain();
-        Proof { from, to: self.offsets(|one| one.log.len()) }
+        Proof { from, to: self.offsets(|one| one.log.len()), may_be_empty: false }
     }
 }
 
@@ -362,5 +362,17 @@ async fn the_simulation_catches_each_seeded_bug() {
         let failure = first_failure().await;
         ACTIVE.set(None);
         assert!(failure.is_some(), "{bug:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_a_cascade_empties_a_copy_without_consent() {
+    for (may_be_empty, state) in [(false, CopyState::Waiting), (true, CopyState::Done)] {
+        let mut world = World { load: 0, table: BTreeMap::new(), ..World::new(0) };
+        let proof = Proof { may_be_empty, ..world.snapshot() };
+        let world = Mutex::new(world);
+
+        assert_eq!(repair_through_kills(&world, &proof, None).await, Ok(state));
+        assert_eq!(world.lock().copy.is_empty(), may_be_empty);
     }
 }
