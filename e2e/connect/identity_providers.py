@@ -106,6 +106,7 @@ class MockProvider(ThreadingHTTPServer):
         self.access_claims = {}
         self.expires_in = 3600
         self.is_down = False
+        self.failed_requests = 0
         self.codes = {}
         self.refresh_tokens = {}
 
@@ -150,6 +151,7 @@ class MockProvider(ThreadingHTTPServer):
     def answer(self, name, form):
         match name:
             case _ if self.is_down:
+                self.failed_requests += 1
                 return 503, {}
             case "certs":
                 key = {"kty": "OKP", "crv": "Ed25519", "x": encode(self.key.public_key().public_bytes_raw())}

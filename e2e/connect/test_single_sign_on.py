@@ -4,6 +4,7 @@ import json
 import os
 import re
 import subprocess
+import time
 from concurrent.futures import ThreadPoolExecutor
 from types import SimpleNamespace
 from urllib.parse import parse_qsl, urlsplit
@@ -279,8 +280,23 @@ def prefixed(prefix, settings):
     return {prefix + name: value for name, value in settings.items()}
 
 
-def test_client_credentials_serve_a_source_and_its_converter(company, tmp_path):
+def test_a_source_with_client_credentials_outlasts_an_outage_of_the_provider(company, tmp_path, monkeypatch):
+    provider = company.provider
+    sign = provider.sign
+    monkeypatch.setattr(provider, "sign", lambda key, user, claims: sign(key, user, claims | {"exp": time.time() + 3}))
     check_worker(company, tmp_path)
+
+    def is_asked_in_vain():
+        with open(tmp_path / "lines", "a") as file:
+            file.write("another line\n")
+        return provider.failed_requests > 8
+
+    provider.is_down = True
+    eventually("the worker keeps asking for a token", is_asked_in_vain)
+    provider.is_down = False
+
+    count = (tmp_path / "lines").read_text().count("\n")
+    company.admin("consume", "lines", "--from-beginning", f"--max={count}", timeout=120)
 
 
 def test_a_broker_is_ready_only_with_the_keys_of_the_issuer(tmp_path):

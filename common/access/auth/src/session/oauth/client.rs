@@ -1,6 +1,9 @@
 //! The login of this process with a token.
 
-use super::{credentials::Credentials, endpoint::Endpoint};
+use super::{
+    credentials::Credentials,
+    endpoint::{Endpoint, TokenError},
+};
 use crate::session::options::{JAAS, Options};
 use klamm_client::{ClientError, SaslChannel, SaslClient};
 use klamm_security::{
@@ -22,7 +25,7 @@ const INTERVAL_MIN: Duration = Duration::from_secs(1);
 /// The longest wait for a new token while the old one is valid.
 const RENEWAL_WAIT: Duration = Duration::from_millis(250);
 
-type TokenResult = Result<Secret<String>, String>;
+type TokenResult = Result<Secret<String>, TokenError>;
 
 #[derive(Debug)]
 pub struct OAuthClient {
@@ -59,10 +62,19 @@ impl OAuthClient {
         Ok(Self { source, extensions: Secret::new(extensions.collect()) })
     }
 
-    async fn token(&self, world: &World) -> TokenResult {
+    async fn token(&self, world: &World) -> Result<Secret<String>, ClientError> {
         match &self.source {
-            Source::Issuer(issuer) => issuer.token(world).await,
-            Source::File(endpoint) => endpoint.fetch(world, None).await.map(Secret::new),
+            Source::Issuer(issuer) => issuer.token(world).await.map_err(|error| match error {
+                // Clients retry this, so that an outage of the issuer fails no task of a worker.
+                TokenError::Unavailable(reason) => ClientError::Io {
+                    broker: "the OAuth issuer".to_owned(),
+                    error: std::io::Error::other(reason),
+                },
+                TokenError::Permanent(reason) => ClientError::Login(reason),
+            }),
+            Source::File(endpoint) => {
+                endpoint.fetch(world).await.map(Secret::new).map_err(ClientError::Login)
+            }
             Source::Unsecured(claims) => Ok(claims.token(world.clock.system_time())),
         }
     }
@@ -77,13 +89,13 @@ impl SaslClient for OAuthClient {
         &'a self,
         world: &'a World,
     ) -> Option<BoxFuture<'a, Result<Secret<String>, ClientError>>> {
-        Some(Box::pin(async move { self.token(world).await.map_err(ClientError::Login) }))
+        Some(Box::pin(self.token(world)))
     }
 
     fn exchange<'a>(&'a self, channel: &'a mut SaslChannel<'_>) -> BoxFuture<'a, Result<(), ClientError>> {
         Box::pin(async move {
             let world = channel.world();
-            let token = self.token(&world).await.map_err(ClientError::Login)?;
+            let token = self.token(&world).await?;
             let message =
                 Message { token, authorization_id: None, extensions: self.extensions.expose().clone() };
             if channel.send(message.write().into()).await?.is_empty() {
@@ -157,16 +169,16 @@ impl Issuer {
             let _ = send.send(last.insert(attempt).1.clone());
         };
         world.spawn.spawn("token", Box::pin(task));
-        receive.await.map_err(|_| "the process is stopping".to_owned())?
+        receive.await.map_err(|_| TokenError::Permanent("the process is stopping".to_owned()))?
     }
 
     async fn request(&self, world: &World) -> TokenResult {
-        let request = self.credentials.request(world).await?;
-        let response = self.endpoint.fetch(world, Some(&request)).await?;
+        let request = self.credentials.request(world).await.map_err(TokenError::Permanent)?;
+        let response = self.endpoint.post(world, &request).await?;
         let now = world.clock.now();
         let grant = Grant::parse(response.as_bytes(), world.clock.system_time());
-        let Grant { token, lifetime } =
-            grant.ok_or_else(|| self.endpoint.error("the response has no access_token"))?;
+        let Grant { token, lifetime } = grant
+            .ok_or_else(|| TokenError::Permanent(self.endpoint.error("the response has no access_token")))?;
         let [renew_at, expires] =
             [lifetime.mul_f64(self.renewal_share), lifetime].map(|time| now.mono.plus(time));
         *self.cached.lock().await = Some(CachedToken { token: token.clone(), renew_at, expires });

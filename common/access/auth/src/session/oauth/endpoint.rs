@@ -26,6 +26,18 @@ const WAIT_MAX: Duration = Duration::from_secs(10);
 
 type Failure = Box<dyn std::error::Error + Send + Sync>;
 
+/// An answer that a repetition of the request would not change.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+struct Refusal(String);
+
+#[derive(Clone, Debug)]
+pub enum TokenError {
+    /// The issuer is unreachable or overloaded, and may return.
+    Unavailable(String),
+    Permanent(String),
+}
+
 #[derive(Debug)]
 pub struct Endpoint {
     /// Errors name the setting and not the URL, whose query may contain a secret.
@@ -91,15 +103,27 @@ impl Endpoint {
     }
 
     /// Returns the text of the file or of the response.
-    pub async fn fetch(&self, world: &World, post: Option<&TokenRequest>) -> Result<String, String> {
+    pub async fn fetch(&self, world: &World) -> Result<String, String> {
         let text = match &self.location {
             Location::File(path) => {
                 let (disk, path) = (Arc::clone(&world.disk), path.clone());
                 world.blocking(move || read_text(disk.as_ref(), &path)).await
             }
-            Location::Http(uri) => self.ask(world, uri, post).await.map_err(|error| error.to_string()),
+            Location::Http(uri) => self.ask(world, uri, None).await.map_err(|error| error.to_string()),
         };
         text.map_err(|reason| self.error(reason))
+    }
+
+    /// Returns the text of the response.
+    pub async fn post(&self, world: &World, request: &TokenRequest) -> Result<String, TokenError> {
+        let Location::Http(uri) = &self.location else {
+            return self.fetch(world).await.map_err(TokenError::Permanent);
+        };
+
+        self.ask(world, uri, Some(request)).await.map_err(|error| match error.is::<Refusal>() {
+            true => TokenError::Permanent(self.error(error)),
+            false => TokenError::Unavailable(self.error(error)),
+        })
     }
 
     async fn ask(&self, world: &World, uri: &Uri, post: Option<&TokenRequest>) -> Result<String, Failure> {
@@ -144,7 +168,9 @@ async fn exchange(connection: Connection, request: Request<Bytes>) -> Result<Str
 
     if !status.is_success() {
         let code = refusal_code(&body).map(|code| format!(" ({code})")).unwrap_or_default();
-        return Err(format!("the response has the status {status}{code}").into());
+        let reason = format!("the response has the status {status}{code}");
+        let is_temporary = matches!(status.as_u16(), 408 | 429 | 500..);
+        return Err(if is_temporary { reason.into() } else { Refusal(reason).into() });
     }
     decode(&body)
 }

@@ -94,7 +94,7 @@ impl Refresher {
     async fn run(&self) {
         let (world, mut backoff) = (&self.world, self.backoff);
         loop {
-            match self.endpoint.fetch(world, None).await.and_then(|text| parse(&self.endpoint, &text)) {
+            match self.endpoint.fetch(world).await.and_then(|text| parse(&self.endpoint, &text)) {
                 Ok(keys) => {
                     self.keys.send_replace(Fetched { keys: Some(keys), error: None });
                     backoff.reset();
