@@ -31,7 +31,10 @@ class Replica:
 
     def differences(self, expected, truncated=()):
         """Returns an example for each column that differs. `TRUNCATE` stands for surplus rows from `truncated`."""
-        found = sorted(self.read(), key=lambda row: row["id"])
+        found = self.read()
+        assert all(row["id"] is not None for row in found), "a stale row has lost its id to a new key"
+
+        found = sorted(found, key=lambda row: row["id"])
         kept = [row["id"] for row in found if row["id"] in truncated]
         surplus = {"TRUNCATE": kept[0]} if kept else {}
         found = [row for row in found if row["id"] not in truncated]
