@@ -8,8 +8,8 @@ from cdc.databases import start_database
 from harness import eventually
 from replication.driver import Replication
 from replication.replicas import DatabaseCopy
-from replication.sources import Debezium, Polling
-from sink_helpers import trace
+from replication.sources import Debezium, Movable, Polling
+from sink_helpers import losses, trace
 
 SOURCES = [Polling, Debezium]
 
@@ -62,7 +62,13 @@ def failing_checks(worker, connector):
 
 def check(sinks, workload, replica):
     def is_named(name):
-        return re.search(rf"\b{name}\b(?! has become a string)", failing_checks(sinks, replica.name))
+        text = failing_checks(sinks, replica.name)
+
+        # A native CDC source states its DDL, so it reports what that does to rows, and the sinks do not.
+        if isinstance(workload.source, Movable):
+            problems = (notice["problem"] for notice in losses(workload.source.worker, "source", "notices"))
+            text = " ".join([text, *(problem for problem in problems if workload.table in problem)])
+        return re.search(rf"\b{name}\b(?! has become a string)", text)
 
     differences = replica.differences(workload.rows(), workload.truncated)
     print(replica.name, "differs in", list(differences))
