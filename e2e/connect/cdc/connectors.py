@@ -77,7 +77,10 @@ def wait_until_healthy(worker):
 
     def is_healthy():
         for table in worker.call("GET", "/connectors/source/resync")[1]["tables"]:
-            assert table["state"] == "sent" and all(one["state"] == "done" for one in table["copies"]), str(table)
+            # A migration can drop a table in the middle of its resync, or resync one before it has a topic.
+            assert table["state"] == "sent" or table.get("failure") == "the table is no longer captured", str(table)
+            for copy in table["copies"]:
+                assert copy["state"] == "done" or "the topic is newer than the snapshot" in str(copy), str(table)
 
         names = worker.call("GET", "/connectors")[1]
         traces = [(name, task["trace"]) for name in names for task in worker.tasks(name) if task.get("trace")]
