@@ -160,7 +160,7 @@ pub const SUITES: &[Suite] = &[
         name: "registry-slice",
         about: "The schema registry with Confluent's serializers",
         seconds: 90,
-        directories: &["registry/"],
+        directories: &["registry/", "broker/server/src/registry/"],
         commands: &["TMPDIR=/dev/shm cargo xtask clients registry-checks"],
         ..CLIENT_SLICE
     },
@@ -187,9 +187,16 @@ pub const SUITES: &[Suite] = &[
         name: "bucket-slice",
         about: "Tiered storage, backup and restore with SeaweedFS",
         seconds: 140,
-        directories: &["broker/tiering/", "broker/core/archive/", "common/io/bucket/"],
+        directories: &[
+            "broker/tiering/",
+            "broker/core/archive/",
+            "broker/server/src/undelete/",
+            "cli/commands/src/backup",
+            "cli/commands/src/topics/restore.rs",
+            "common/io/bucket/",
+        ],
         commands: &["cargo xtask bucket -k 'test_tiering.py or test_restore.py or test_history.py or \
-                     test_stores.py'"],
+                     test_stores.py or a_recreated_topic_is_replaced'"],
         ..SLICE
     },
     Suite {
@@ -210,7 +217,7 @@ pub const SUITES: &[Suite] = &[
     Suite {
         name: "tables-slice",
         about: "Lakehouse tables with other readers, and the example from MySQL to a table",
-        directories: &["connect/lake/", "containers/"],
+        directories: &["connect/lake/", "containers/", "compose.yaml"],
         commands: &["cargo xtask connectors -k 'test_tables.py or test_table_keys.py or \
                      test_first_steps.py'"],
         ..SLICE
@@ -359,9 +366,14 @@ pub const SUITES: &[Suite] = &[
         about: "Single steps of the in-place migration from Apache Kafka",
         part: "counterparts",
         seconds: 40,
-        directories: &["broker/", "common/", "cli/", "Cargo.lock", "e2e/exchange/", "e2e/harness/"],
+        directories: &[
+            "broker/controller/",
+            "broker/core/metadata/",
+            "cli/commands/src/migrate/",
+            "e2e/exchange/",
+        ],
         commands: &["cargo xtask exchange"],
-        ..SUBMIT
+        ..SLICE
     },
     Suite {
         name: "temporary",
