@@ -100,6 +100,33 @@ def test_all_answers_are_masked_and_a_mask_keeps_the_value(cluster):
         assert any(one["value"]["errors"] for one in checked if one["value"]["name"] == "klamm.probe") == is_missing
 
 
+def test_names_are_shown_and_provided_lists_are_not(cluster):
+    cluster.up(spec={"connect": {"config": PROVIDER}})
+    owner = cluster.add_user("owner", "Alter")
+    config = SINK | {
+        "name": "out",
+        "transforms": "createKey,dropToken",
+        "transforms.createKey.type": "org.apache.kafka.connect.transforms.ValueToKey",
+        "transforms.createKey.fields": "customer",
+        "transforms.dropToken.type": "org.apache.kafka.connect.transforms.ReplaceField$Value",
+        "transforms.dropToken.renames": "token:id",
+        "value.converter": "io.confluent.connect.avro.AvroConverter",
+        "value.converter.schema.registry.url": "http://localhost:8081",
+        "value.converter.basic.auth.credentials.source": "USER_INFO",
+    }
+    for name, value in [("basic.auth.user.info", "a:SECRET"), ("schema.registry.url", "http://a:SECRET@localhost")]:
+        answer = cluster.call(owner, "PUT", "/connectors/out/config", config | {f"value.converter.{name}": value})[1]
+        assert answer.get("config") == config | {f"value.converter.{name}": "[hidden]"}, answer
+
+    Path("provided").write_text("SECRET-1, SECRET-2")
+    for path in (VALIDATE, "/connectors/out/config"):
+        answer = str(cluster.call(owner, "PUT", path, SINK | {"transforms": f"${{dir:{Path.cwd()}:provided}}"}))
+        assert "transforms.[hidden].type" in answer and "SECRET" not in answer
+
+    form = {"Content-Type": "application/x-www-form-urlencoded"}
+    assert "HTTP Basic" in cluster.call(form, "POST", "/iceberg/v1/oauth/tokens", {})[1]["error_description"]
+
+
 def test_klamm_up_and_the_console_keep_and_change_secrets(cluster):
     declared = {"topics": "orders", "file": "declared.txt"} | SECRETS
     cluster.up(connector=declared)

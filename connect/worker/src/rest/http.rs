@@ -33,6 +33,9 @@ const REQUEST_MAX: Duration = Duration::from_secs(90);
 const JSON: &str = "application/json";
 const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_');
 
+/// Iceberg's readers take a name and a password for those of an OAuth client, unless they are told otherwise.
+const NO_TOKENS: &str = "This catalog issues no tokens. A secured worker takes a Kafka user by HTTP Basic.";
+
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Routes {
     All,
@@ -123,6 +126,11 @@ async fn route(
     let (mut head, body) = request.into_parts();
     let body = axum::body::to_bytes(Body::new(body), BODY_BYTES_MAX).await;
     let body = body.map_err(|_| Failure(413, "The body is incomplete or has more than 1 MiB.".to_owned()))?;
+    if head.uri.path() == "/iceberg/v1/oauth/tokens" {
+        let body = json!({"error": "invalid_client", "error_description": NO_TOKENS});
+        return Ok(to_response(Ok(Reply { status: 401, body }), &host));
+    }
+
     // A page of another site can make a browser send a POST with any other type.
     let kind = head.headers.get(header::CONTENT_TYPE).and_then(|value| value.to_str().ok());
     if !body.is_empty()

@@ -7,7 +7,7 @@ use crate::{
 };
 use klamm_connect_api::{About, Context, Direction, Plugin, Reply};
 use klamm_connect_converters::{CONVERTERS, HEADER_CONVERTERS};
-use klamm_connect_core::{Fallback, Key, Settings, Severity, Type, common, resolve_class};
+use klamm_connect_core::{Fallback, Key, Properties, Settings, Severity, Type, common, resolve_class};
 use klamm_connect_transforms::{PREDICATES, TRANSFORMATIONS};
 use klamm_security::redaction::HIDDEN;
 use serde_json::{Value, json};
@@ -76,6 +76,29 @@ pub fn definitions(worker: &Worker, name: &str) -> Answer {
         200,
         keys.into_iter().enumerate().map(|(order, (key, group))| definition(key, group, order)).collect(),
     )
+}
+
+/// Returns the type of a setting that the connector's class has, or that all connectors have.
+pub fn own_type(worker: &Worker, config: &Properties, name: &str) -> Option<Type> {
+    let keys = keys_of(worker.plugins.of(config).ok()?.about());
+    keys.iter().find(|(key, _)| key.name == name).map(|(key, _)| key.kind)
+}
+
+/// Returns the type of a setting that a transformation, a predicate or a converter has.
+pub fn nested_type(name: &str) -> Option<Type> {
+    let (family, rest) = name.split_once('.')?;
+    let (alias, own) = rest.split_once('.')?;
+    let among = |keys: &[Key]| keys.iter().find(|key| key.name == own).map(|key| key.kind);
+
+    match (family, alias, own) {
+        ("transforms" | "predicates", _, "type" | "predicate" | "negate") => Some(Type::String),
+        ("transforms", ..) => TRANSFORMATIONS.iter().find_map(|class| among(class.keys)),
+        ("predicates", ..) => PREDICATES.iter().find_map(|class| among(class.keys)),
+        // It is declared as a password only because it can contain one.
+        (_, "converter", "schema.registry.url") => Some(Type::String),
+        (_, "converter", _) => CONVERTERS.iter().chain(HEADER_CONVERTERS).find_map(|class| among(class.keys)),
+        _ => None,
+    }
 }
 
 fn definition(key: &Key, group: &str, order: usize) -> Value {

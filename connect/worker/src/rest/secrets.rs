@@ -8,7 +8,11 @@
 //!
 //! An open API returns the settings as they are stored, because its clients compare and copy them.
 
-use super::{Answer, Failure, Request, access::Right};
+use super::{
+    Answer, Failure, Request,
+    access::Right,
+    plugins::{nested_type, own_type},
+};
 use crate::{check::check_connector, worker::Worker};
 use klamm_advice::Losses;
 use klamm_connect_core::{Problem, Properties, Settings, Type};
@@ -36,12 +40,19 @@ pub fn is_secret(worker: &Worker, config: &Properties, name: &str, value: &str) 
         return false;
     }
 
-    let keys = worker.plugins.of(config).map_or(&[][..], |plugin| plugin.about().keys);
-    match keys.iter().find(|key| key.name == name).map(|key| &key.kind) {
+    match own_type(worker, config, name).or_else(|| nested_type(name)) {
         Some(Type::Password) => true,
-        Some(Type::String | Type::List) | None => redaction::is_secret(name, value),
+        Some(Type::String | Type::List) => holds_secret(value),
         Some(_) => false,
+        None if name.ends_with(".auth.credentials.source") => holds_secret(value),
+        None => redaction::is_secret(name, value),
     }
+}
+
+/// Without one of these marks a value only has names, as `shop.tokens:id` does.
+fn holds_secret(value: &str) -> bool {
+    let marks = ["://", "=", "@", "{", "Bearer ", "Basic ", "-----BEGIN"];
+    marks.iter().any(|mark| value.contains(mark)) && redaction::is_secret("", value)
 }
 
 /// Returns the values that no text about these connectors may repeat.
@@ -52,7 +63,9 @@ fn secrets_of<'a>(worker: &Worker, configs: impl IntoIterator<Item = &'a Propert
             let mut values = worker.settings.providers.values_in(value);
             values.extend(is_secret(worker, config, name, value).then(|| value.clone()));
 
-            for value in values.iter().filter(|value| value.trim().len() >= SEARCHED_BYTES_MIN) {
+            // An error about a list repeats one of its elements.
+            let pieces = values.iter().flat_map(|value| value.split(',').chain([value.as_str()]));
+            for value in pieces.filter(|value| value.trim().len() >= SEARCHED_BYTES_MIN) {
                 secrets.add(value);
                 secrets.learn(name, value);
             }
@@ -67,6 +80,11 @@ pub async fn check(worker: &Worker, config: &Properties) -> (Settings, Vec<Probl
     let (settings, mut problems) = check_connector(&worker.settings, &worker.plugins, config).await;
     for problem in &mut problems {
         problem.message = secrets.hide_known(&problem.message);
+
+        // Any other name can be made from a value, as `transforms.ALIAS.type` is.
+        if !config.contains_key(&problem.key) && own_type(worker, config, &problem.key).is_none() {
+            problem.key = secrets.hide_known(&problem.key);
+        }
     }
     (settings, problems)
 }
