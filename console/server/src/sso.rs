@@ -102,8 +102,15 @@ impl Session {
 
 impl TokenSource for Session {
     fn token(&self) -> BoxFuture<'_, Result<Secret<String>, ClientError>> {
-        Box::pin(
-            async move { self.access_token().await.map_err(|error| ClientError::Login(error.to_string())) },
-        )
+        Box::pin(async move {
+            self.access_token().await.map_err(|error| match error {
+                // Clients retry this.
+                Error::Unreachable(_) | Error::Unusable(_) => ClientError::Io {
+                    broker: "the OAuth issuer".to_owned(),
+                    error: std::io::Error::other(error.to_string()),
+                },
+                _ => ClientError::Login(error.to_string()),
+            })
+        })
     }
 }

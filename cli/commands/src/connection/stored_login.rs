@@ -75,7 +75,7 @@ impl StoredLogin {
             match self.provider.renew(&mut tokens).await {
                 Ok(()) => self.write(&lock, &tokens)?,
                 Err(error @ (Error::Ended | Error::Refused(_))) => bail!("{error}; {remedy}"),
-                Err(error) => bail!("{error}"),
+                Err(error) => return Err(error.into()),
             }
         }
         Ok(tokens.access_token())
@@ -88,7 +88,14 @@ impl TokenSource for StoredLogin {
         Box::pin(async move {
             let token =
                 tokio::spawn(self.clone().access_token()).await.unwrap_or_else(|error| Err(error.into()));
-            token.map_err(|error| ClientError::Login(format!("{error:#}")))
+            token.map_err(|error| match error.downcast_ref::<Error>() {
+                // Clients retry this.
+                Some(Error::Unreachable(_) | Error::Unusable(_)) => ClientError::Io {
+                    broker: "the OAuth issuer".to_owned(),
+                    error: std::io::Error::other(error.to_string()),
+                },
+                _ => ClientError::Login(format!("{error:#}")),
+            })
         })
     }
 }
