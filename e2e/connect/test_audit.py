@@ -2,6 +2,7 @@
 
 import json
 import re
+import subprocess
 from base64 import b64encode
 from collections import Counter
 from html import unescape
@@ -184,6 +185,10 @@ def test_the_worker_records_each_route(tmp_path):
     send("DELETE", "/connectors/out/offsets")
     send("DELETE", "/connectors/out")
 
+    assert http("GET", f"{worker.url}/connectors", None, basic("bob", "typo"))[0] == 401
+    eventually("the login is anonymous", lambda: "reported by User:ann" in cluster.run("timeline --user ANONYMOUS"))
+    assert "UNKNOWN_MEMBER_ID" not in cluster.run("timeline --user ann")
+
     cluster.check("worker", worker)
     assert cluster.untested("connect/worker/src/rest/routes.rs") == {"/connector-plugins/{name}/config/validate"}
 
@@ -203,6 +208,37 @@ class Person:
     def hidden(self, path, form=None):
         fields = re.findall(r'type="hidden" name="([^"]+)" value="([^"]*)"', self.send(path, form)[1])
         return {name: unescape(value) for name, value in fields}
+
+
+def test_browsing_causes_no_denial(tmp_path):
+    cluster = Secured(tmp_path)
+    [port] = ports(1)
+    options = [f"--bootstrap={cluster.bootstrap}", f"--command-config={write_properties(tmp_path / 'login', LOGIN)}"]
+    console = Process([program("klamm"), "console", f"--listen=127.0.0.1:{port}", *options], tmp_path / "console.log")
+    console.start().wait_for_port(port)
+    assert Person(port, "ann").send("/groups/other/reset", {"offsets": "orders:0:0"})[0] == 303
+    login = write_properties(tmp_path / "bob", LOGIN | {"sasl.jaas.config": MODULE.replace('"ann"', '"bob"') + ";"})
+
+    def run(command):
+        arguments = [program("klamm"), *command.split(), "-b", cluster.bootstrap, "--command-config", login]
+        return subprocess.run(arguments, capture_output=True, text=True, check=False).stdout
+
+    def denied():
+        return {(operation, name) for _, operation, name, result in cluster.events("broker") if result == "denied"}
+
+    for resource in ("--topic orders", "--cluster"):
+        cluster.run(f"acls add --allow-principal bob {resource} --operation Describe")
+        assert "orders" in run("topics")
+        assert ("other" in run("groups")) == (resource == "--cluster")
+        assert "lacks the permission" in run("doctor -o json")
+
+        bob = Person(port, "bob")
+        for path in ("/", "/topics", "/topics/orders", "/groups", "/flow"):
+            assert bob.send(path)[0] == 200
+        assert denied() == set()
+
+    run("groups describe other")
+    assert denied() == {("FindCoordinator", "Group:other")}
 
 
 def test_the_console_records_each_route(tmp_path):

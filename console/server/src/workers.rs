@@ -51,7 +51,9 @@ impl Worker {
                 }
                 Err(error) if worker.is_absent(&error) => {}
                 Err(error @ (Error::Refused { .. } | Error::Login(_))) => {
-                    connect.hidden = Some(format!("Kafka Connect refuses: {}", worker.message(&error)));
+                    let message = worker.message(&error);
+                    connect.hidden =
+                        Some(format!("Kafka Connect refuses: {}", message.trim_end_matches('.')));
                 }
                 Err(error) => connect.silent_workers.push(error.to_string()),
             }

@@ -161,7 +161,7 @@ async fn list(cluster: &Cluster, states: &[String], is_wide: bool, format: Forma
     });
 
     let names: Vec<Str> = groups.iter().map(|group| group.id.clone()).collect();
-    let lags = klamm_observer::lags(cluster, &names).await?;
+    let lags = klamm_observer::lags_of_listed(cluster, &names).await?;
     let mut rows = Vec::new();
     for group in &groups {
         let unknown = |reason: String| {

@@ -1,12 +1,15 @@
 //! The requests that go to each broker.
 
-use crate::{check, now, reason, within};
+use crate::{Rights, check, now, reason, within};
 use futures::join;
 use klamm_advice::{Broker, BrokerTraffic, Counters, Disk, NO_EVIDENCE, Seen, State};
 use klamm_client::{ClientError, if_supported};
 use klamm_evidence::Evidence;
 use klamm_private::{BrokerEvidence, PrivateRequest, Traffic};
-use klamm_protocol::{DescribeLogDirsRequest, ErrorCode, describe_log_dirs_response::DescribeLogDirsResult};
+use klamm_protocol::{
+    DescribeClusterRequest, DescribeLogDirsRequest, ErrorCode,
+    describe_log_dirs_response::DescribeLogDirsResult,
+};
 use klamm_sdk::Cluster;
 use klamm_types::BrokerId;
 use std::{collections::BTreeMap, time::Duration};
@@ -26,11 +29,21 @@ pub fn silence(id: i32) -> String {
     format!("broker {id} does not answer")
 }
 
-/// Asks for the evidence. A refusal shows as well that the broker runs.
-pub async fn probe(cluster: &Cluster, broker: &klamm_sdk::Broker, limit: Duration) -> (i32, Broker) {
+/// Asks for the evidence. Without the permission, another request shows that the broker runs.
+pub async fn probe(
+    cluster: &Cluster,
+    rights: Rights,
+    broker: &klamm_sdk::Broker,
+    limit: Duration,
+) -> (i32, Broker) {
     let id = broker.id;
-    let answer =
-        within(limit, address(broker), "DescribeConfigs", evidence(cluster, id, &BrokerEvidence)).await;
+    let question = async {
+        if !rights.may_describe() {
+            cluster.ask_broker(id, &DescribeClusterRequest::default()).await?;
+        }
+        rights.describe(evidence(cluster, id, &BrokerEvidence)).await
+    };
+    let answer = within(limit, address(broker), "DescribeConfigs", Box::pin(question)).await;
 
     let (unreachable, evidence) = match answer {
         Ok(found) => (None, found.ok_or_else(|| NO_EVIDENCE.to_owned())),
@@ -57,10 +70,15 @@ pub struct Answer {
     directories: Seen<Vec<DescribeLogDirsResult>>,
 }
 
-pub async fn ask(cluster: &Cluster, id: i32, limit: Duration) -> Answer {
+pub async fn ask(cluster: &Cluster, rights: Rights, id: i32, limit: Duration) -> Answer {
     let name = || format!("broker {id}");
     let (directories, traffic) = join!(
-        within(limit, name(), "DescribeLogDirs", directories(cluster, BrokerId(id))),
+        within(
+            limit,
+            name(),
+            "DescribeLogDirs",
+            rights.describe(Box::pin(directories(cluster, BrokerId(id))))
+        ),
         within(limit, name(), "DescribeConfigs", traffic(cluster, BrokerId(id))),
     );
     Answer { id, traffic: traffic.ok(), directories: directories.map_err(|error| reason(&error)) }

@@ -1,6 +1,8 @@
 //! The members and the progress of groups.
 
-use crate::{Waiting, check, committed_lags, lags::behind, reason, trends::trends_of};
+use crate::{
+    Rights, Waiting, check, committed_lags, lags::behind, reason, rights::group_denial, trends::trends_of,
+};
 use futures::{future::join_all, join};
 use klamm_advice::{Group, Member, PartitionName, Progress};
 use klamm_client::ClientError;
@@ -19,8 +21,13 @@ const CONNECTIONS: usize = 4;
 type Groups = BTreeMap<String, Group>;
 
 /// Returns the groups of these coordinators, and the reason why some may be missing or incomplete.
-pub async fn observe(cluster: &Cluster, brokers: &[i32], limit: Duration) -> (Groups, Option<String>) {
-    let observed = tokio::time::timeout(limit, observe_all(cluster, brokers)).await;
+pub async fn observe(
+    cluster: &Cluster,
+    rights: Rights,
+    brokers: &[i32],
+    limit: Duration,
+) -> (Groups, Option<String>) {
+    let observed = tokio::time::timeout(limit, observe_all(cluster, rights, brokers)).await;
     observed.unwrap_or_else(|_| (Groups::new(), Some(format!("the groups were not read within {limit:?}"))))
 }
 
@@ -29,7 +36,7 @@ async fn list(cluster: &Cluster, id: BrokerId) -> Result<Vec<ListedGroup>, Clien
     check(response.error_code, "the list of groups").map(|()| response.groups)
 }
 
-async fn observe_all(cluster: &Cluster, brokers: &[i32]) -> (Groups, Option<String>) {
+async fn observe_all(cluster: &Cluster, rights: Rights, brokers: &[i32]) -> (Groups, Option<String>) {
     let mut calls = Vec::new();
     for id in brokers {
         calls.push(list(cluster, BrokerId(*id)));
@@ -43,8 +50,14 @@ async fn observe_all(cluster: &Cluster, brokers: &[i32]) -> (Groups, Option<Stri
         listed.truncate(GROUPS_MAX);
         missing = Some(format!("only the first {GROUPS_MAX} groups are examined"));
     }
-    let ids: Vec<_> = listed.iter().map(|group| group.group_id.clone()).collect();
-    let active = &ids[..listed.partition_point(|group| group.group_state != "Empty")];
+
+    let mut ids: Vec<_> = listed.iter().map(|group| group.group_id.clone()).collect();
+    let mut active = ids[..listed.partition_point(|group| group.group_state != "Empty")].to_vec();
+    let denied = rights.denied_groups(cluster, &ids).await;
+    ids.retain(|id| !denied.contains(id));
+    active.retain(|id| !denied.contains(id));
+    missing = missing.or_else(|| denied.first().map(|id| reason(&group_denial(id))));
+
     let shares = active.chunks(active.len().div_ceil(CONNECTIONS).max(1));
     let (members, progress, mut trends) = join!(
         join_all(shares.map(|ids| members(cluster, ids))),

@@ -1,7 +1,8 @@
 //! Reads what the brokers remember. It needs no controller, and names the brokers that do not answer within `limit`.
 
-use crate::{patience, reason, within};
+use crate::{Rights, patience, reason, within};
 use futures::future::join_all;
+use klamm_advice::DENIED;
 use klamm_client::{ClientError, if_supported};
 use klamm_evidence::history::{
     Answers, NO_HISTORY, period::Period, rates::PastRates, timeline::Timeline, writers::Writers,
@@ -29,6 +30,12 @@ pub async fn past_rates(
 }
 
 pub async fn writers(cluster: &Cluster, limit: Duration) -> Writers {
+    let rights = tokio::time::timeout(limit, Rights::on_cluster(cluster)).await;
+    if rights.is_ok_and(|rights| !rights.may_describe()) {
+        let gap = format!("Producers are unknown: {DENIED} Describe on the cluster.");
+        return Writers { gaps: vec![gap], ..Writers::default() };
+    }
+
     match ask_live(cluster, &private::Writers, limit).await {
         Ok(answers) => Writers::merge(&answers),
         Err(error) => {

@@ -1,6 +1,7 @@
 //! The lag as people need it. That of autoscalers counts what more consumers could read now, so it is 0 behind an open
 //! transaction, and for a group that has no offset.
 
+use crate::{Rights, rights::group_denial};
 use futures::future::join_all;
 use klamm_protocol::ErrorCode;
 use klamm_sdk::{Cluster, GroupLag, PartitionKey, Result};
@@ -48,6 +49,16 @@ pub async fn lags(cluster: &Cluster, groups: &[Str]) -> Result<BTreeMap<Str, Res
             all.insert(id.clone(), found.map(|uncommitted| Waiting { uncommitted, ..Waiting::default() }));
         }
     }
+    Ok(all)
+}
+
+/// Like [`lags`], for groups that a listing has named. It causes no denial.
+pub async fn lags_of_listed(cluster: &Cluster, groups: &[Str]) -> Result<BTreeMap<Str, Result<Waiting>>> {
+    let denied = Rights::on_cluster(cluster).await.denied_groups(cluster, groups).await;
+    let permitted: Vec<Str> = groups.iter().filter(|id| !denied.contains(*id)).cloned().collect();
+
+    let mut all = lags(cluster, &permitted).await?;
+    all.extend(denied.iter().map(|id| (id.clone(), Err(group_denial(id)))));
     Ok(all)
 }
 

@@ -12,19 +12,21 @@ mod brokers;
 mod groups;
 pub mod history;
 mod lags;
+mod rights;
 mod topics;
 mod traffic;
 mod transactions;
 mod trends;
 
-pub use lags::{Waiting, committed_lags, lags};
+pub use lags::{Waiting, committed_lags, lags, lags_of_listed};
+pub use rights::Rights;
 pub use traffic::traffic;
 pub use trends::{group_history, group_trends, total_lag_history};
 
 use futures::{future::join_all, join};
 use klamm_advice::{Connect, DENIED, Place, Quorum, State, Traffic, Voter};
 use klamm_client::ClientError;
-use klamm_protocol::ErrorCode;
+use klamm_protocol::{CreatePartitionsRequest, ErrorCode};
 use klamm_sdk::Cluster;
 use std::{
     collections::BTreeMap,
@@ -34,6 +36,9 @@ use std::{
 
 /// Long enough for an election, and for a login over a slow link.
 const PATIENCE_MIN: Duration = Duration::from_secs(4);
+
+/// Less than the time after which a broker gives up on the controller, and answers by itself.
+const PING_MAX: Duration = Duration::from_secs(20);
 
 /// Returns the time after which a broker, a controller or a worker counts as silent. It grows with the timeout.
 #[must_use]
@@ -49,7 +54,7 @@ pub async fn observe(cluster: &Cluster) -> Result<State, ClientError> {
 /// Like [`observe`], but groups and transactions are unknown if they take longer than `brief`, and only the settings
 /// that the health needs are read. `Duration::MAX` leaves nothing out.
 pub async fn observe_briefly(cluster: &Cluster, brief: Duration) -> Result<State, ClientError> {
-    let mut state = observe_brokers(cluster).await?;
+    let (mut state, rights) = first_step(cluster).await?;
     let answering = state.brokers.iter().filter(|(_, broker)| broker.unreachable.is_none());
     let answering: Vec<i32> = answering.map(|(id, _)| *id).collect();
     let silent = state.brokers.keys().find(|id| !answering.contains(id)).map(|id| brokers::silence(*id));
@@ -60,12 +65,12 @@ pub async fn observe_briefly(cluster: &Cluster, brief: Duration) -> Result<State
     let groups_limit = if is_troubled { limit.min(brief) } else { brief };
     let mut calls = Vec::new();
     for id in &answering {
-        calls.push(brokers::ask(cluster, *id, limit));
+        calls.push(brokers::ask(cluster, rights, *id, limit));
     }
     let (topics, answers, (groups, groups_missing), (transactions, transactions_missing)) = join!(
-        topics::observe(cluster, limit, state.is_stale(), brief < Duration::MAX),
+        topics::observe(cluster, rights, limit, state.is_stale(), brief < Duration::MAX),
         join_all(calls),
-        groups::observe(cluster, &answering, groups_limit),
+        groups::observe(cluster, rights, &answering, groups_limit),
         transactions::observe(cluster, &answering, limit.min(brief)),
     );
 
@@ -81,19 +86,24 @@ pub async fn observe_briefly(cluster: &Cluster, brief: Duration) -> Result<State
 
 /// Takes only the first step. The state has the brokers and the quorum, and no topics.
 pub async fn observe_brokers(cluster: &Cluster) -> Result<State, ClientError> {
+    Ok(first_step(cluster).await?.0)
+}
+
+async fn first_step(cluster: &Cluster) -> Result<(State, Rights), ClientError> {
     let began = now();
     let patience = patience(cluster);
     let anybody = || "the cluster".to_owned();
     let metadata = within(2 * patience, anybody(), "Metadata", cluster.metadata(Some(&[]))).await?;
+    let rights = Rights::on_cluster(cluster).await;
 
     let mut probes = Vec::new();
     for broker in &metadata.brokers {
-        probes.push(brokers::probe(cluster, broker, patience));
+        probes.push(brokers::probe(cluster, rights, broker, patience));
     }
     let (brokers, registered, quorum) = join!(
         join_all(probes),
         within(2 * patience, anybody(), "DescribeCluster", cluster.brokers()),
-        within(patience, anybody(), "DescribeQuorum", cluster.quorum()),
+        within(patience, anybody(), "DescribeQuorum", ask_quorum(cluster, rights)),
     );
 
     let brokers = BTreeMap::from_iter(brokers);
@@ -121,7 +131,7 @@ pub async fn observe_brokers(cluster: &Cluster) -> Result<State, ClientError> {
     let mut questions = Vec::new();
     for broker in registered.iter().filter(|broker| !brokers.contains_key(&broker.id.0)) {
         // a live broker may have taken over the address
-        if brokers.values().all(|live| live.address != brokers::address(broker)) {
+        if rights.may_describe() && brokers.values().all(|live| live.address != brokers::address(broker)) {
             questions.push(brokers::ask_fenced(cluster, broker));
         }
     }
@@ -137,7 +147,7 @@ pub async fn observe_brokers(cluster: &Cluster) -> Result<State, ClientError> {
     };
     let places: BTreeMap<_, _> = registered.iter().chain(&metadata.brokers).map(place).collect();
     let unobserved = || Some("they were not observed".to_owned());
-    Ok(State {
+    let state = State {
         cluster_id: metadata.cluster_id.as_ref().map(ToString::to_string),
         viewpoint: None,
         began,
@@ -153,14 +163,25 @@ pub async fn observe_brokers(cluster: &Cluster) -> Result<State, ClientError> {
         transactions_missing: unobserved(),
         connect: Connect::default(),
         traffic: Traffic::default(),
-    })
+    };
+    Ok((state, rights))
 }
 
-/// Returns [`State::is_stale`], with one request.
+/// Returns [`State::is_stale`], without an observation.
 pub async fn is_stale(cluster: &Cluster) -> bool {
-    let answer =
-        within(patience(cluster), "the cluster".to_owned(), "DescribeQuorum", cluster.quorum()).await;
+    let quorum = async { ask_quorum(cluster, Rights::on_cluster(cluster).await).await };
+    let answer = within(patience(cluster), "the cluster".to_owned(), "DescribeQuorum", quorum).await;
     matches!(quorum_of(answer), Quorum::Silent(_))
+}
+
+/// A user who may not describe the quorum still learns whether a controller answers: brokers forward an empty
+/// CreatePartitions, which needs no permission.
+async fn ask_quorum(cluster: &Cluster, rights: Rights) -> Result<klamm_sdk::Quorum, ClientError> {
+    if !rights.may_describe() {
+        let ping = CreatePartitionsRequest { validate_only: true, ..Default::default() };
+        within(PING_MAX, "the cluster".to_owned(), "CreatePartitions", Box::pin(cluster.ask(&ping))).await?;
+    }
+    rights.describe(cluster.quorum()).await
 }
 
 fn quorum_of(answer: Result<klamm_sdk::Quorum, ClientError>) -> Quorum {
@@ -214,5 +235,5 @@ fn check(code: i16, what: &str) -> Result<(), ClientError> {
 #[cfg(test)]
 #[expect(dead_code)]
 fn futures_are_send(cluster: &Cluster) -> impl Send {
-    (observe(cluster), traffic(cluster), lags(cluster, &[]))
+    (observe(cluster), traffic(cluster), lags_of_listed(cluster, &[]))
 }

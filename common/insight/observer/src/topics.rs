@@ -1,6 +1,6 @@
 //! The partitions and the settings of topics.
 
-use crate::{reason, within};
+use crate::{Rights, reason, within};
 use futures::join;
 use klamm_advice::{DENIED, Partition, Topic, TopicSettings};
 use klamm_client::ClientError;
@@ -20,6 +20,7 @@ const KEYS: [&str; 6] = [
 /// replica.
 pub async fn observe(
     cluster: &Cluster,
+    rights: Rights,
     limit: Duration,
     is_stale: bool,
     is_brief: bool,
@@ -28,15 +29,17 @@ pub async fn observe(
     let needs_settings = |topic: &klamm_sdk::Topic| {
         !is_brief || topic.partitions.iter().any(|one| one.replicas.iter().any(|id| !one.isr.contains(id)))
     };
-    let names: Vec<_> = metadata
+    let mut names: Vec<_> = metadata
         .topics
         .iter()
         .filter(|topic| needs_settings(topic))
         .map(|topic| topic.name.clone())
         .collect();
+    rights.retain_readable_settings(cluster, &mut names).await;
+
     let anybody = || "the cluster".to_owned();
     let moves = async {
-        match is_stale {
+        match is_stale || !rights.may_describe() {
             true => None,
             false => {
                 within(limit, anybody(), "ListPartitionReassignments", cluster.reassignments()).await.ok()

@@ -73,7 +73,7 @@ async fn select(visit: &Visit) -> Answer<Selected> {
 
 async fn load_lags(visit: &Visit, groups: &[GroupInfo]) -> Lags {
     let ids: Vec<Str> = groups.iter().map(|group| group.id.clone()).collect();
-    soon(klamm_observer::lags(visit.cluster(), &ids)).await
+    soon(klamm_observer::lags_of_listed(visit.cluster(), &ids)).await
 }
 
 fn waiting<'a>(lags: &'a Lags, group: &GroupInfo) -> Option<&'a Waiting> {

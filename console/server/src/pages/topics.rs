@@ -168,8 +168,11 @@ impl Figures {
             partitions: topic.partitions.iter().map(|partition| partition.index.0).collect(),
         };
         let request = DescribeLogDirsRequest { topics: Some(topics.iter().map(wanted).collect()) };
-        let (watermarks, answers) =
-            tokio::join!(soon(visit.cluster().watermarks(&keys)), soon(visit.cluster().ask_all(&request)));
+        let answers = Box::pin(async {
+            let rights = klamm_observer::Rights::on_cluster(visit.cluster()).await;
+            rights.describe(visit.cluster().ask_all(&request)).await
+        });
+        let (watermarks, answers) = tokio::join!(soon(visit.cluster().watermarks(&keys)), soon(answers));
         let directories =
             answers.into_iter().flatten().flat_map(|(_, answer)| answer).flat_map(|one| one.results);
         let mut sizes = BTreeMap::new();

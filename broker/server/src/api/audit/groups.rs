@@ -3,7 +3,7 @@
 use super::{Audited, Change, Codes, list, topics::name_and_key};
 use crate::api::call::Call;
 use klamm_protocol::{
-    AlterShareGroupOffsetsRequest, DeleteGroupsRequest, DeleteShareGroupOffsetsRequest,
+    AlterShareGroupOffsetsRequest, DeleteGroupsRequest, DeleteShareGroupOffsetsRequest, ErrorCode,
     InitProducerIdRequest, LeaveGroupRequest, OffsetCommitRequest, OffsetDeleteRequest,
 };
 use klamm_types::Mono;
@@ -172,7 +172,11 @@ impl Audited for LeaveGroupRequest {
         )
     }
 
-    fn codes(_: &Call, response: &Self::Response, codes: &mut Codes) {
+    fn codes(call: &Call, response: &Self::Response, codes: &mut Codes) {
+        // A static member, such as a sink task, removes its predecessor before it joins. Usually there is none.
+        let code = if let [only] = &response.members[..] { only.error_code } else { response.error_code };
+        codes.is_routine = code == ErrorCode::UnknownMemberId.code() && !is_admin_tool(call);
+
         codes.whole = response.error_code;
         codes.add("", response.members.iter().map(|one| one.error_code));
     }

@@ -92,6 +92,8 @@ pub struct Codes {
     /// For the changes that the response does not name.
     rest: Tally,
     by_key: BTreeMap<String, Tally>,
+    /// The response shows that the request was the usual work of a client.
+    is_routine: bool,
 }
 
 #[derive(Clone, Copy, Default)]
@@ -135,6 +137,10 @@ impl<'a> Pending<'a> {
 
         let mut codes = Codes::default();
         R::codes(self.call, response, &mut codes);
+        if codes.is_routine {
+            self.changes.clear();
+        }
+
         for change in self.changes.drain(..) {
             let tally = match codes.whole {
                 0 => codes.by_key.get(&change.key).copied().unwrap_or(codes.rest),
@@ -207,6 +213,7 @@ impl Call {
 }
 
 /// Records the event of a console or a worker. It gets the sender's principal, so nobody can blame another user.
+/// Only the denial of an anonymous caller stays anonymous, and names the sender in its detail.
 pub(super) fn accept_report(call: &Call, mut event: AuditEvent) -> Outcome<()> {
     if !["console", "worker"].contains(&event.server.as_str()) {
         return Err(Failure::Malformed);
@@ -214,7 +221,12 @@ pub(super) fn accept_report(call: &Call, mut event: AuditEvent) -> Outcome<()> {
 
     let claimed = std::mem::replace(&mut event.principal, call.client.principal.to_string());
     if claimed != event.principal {
-        event.add_detail(&format!("on behalf of {claimed}"));
+        if claimed == "User:ANONYMOUS" && event.result == AuditResult::Denied {
+            event.add_detail(&format!("reported by {}", call.client.principal));
+            event.principal = claimed;
+        } else {
+            event.add_detail(&format!("on behalf of {claimed}"));
+        }
     }
     event.via = Some(call.client.host.to_string());
 

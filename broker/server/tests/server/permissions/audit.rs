@@ -6,12 +6,13 @@ use klamm_evidence::history::{event::Event, journal::Cursor};
 use klamm_private::{ChangeHold, PrivateRequest, ReportAudit, RestoreTopic};
 use klamm_protocol::{
     AlterClientQuotasRequest, AlterConfigsRequest, CreateDelegationTokenRequest, CreatePartitionsRequest,
-    CreateTopicsRequest, ErrorCode, ExpireDelegationTokenRequest, LeaveGroupRequest, OffsetCommitRequest,
-    RenewDelegationTokenRequest, Request, UpdateFeaturesRequest,
+    CreateTopicsRequest, ErrorCode, ExpireDelegationTokenRequest, JoinGroupRequest, LeaveGroupRequest,
+    OffsetCommitRequest, RenewDelegationTokenRequest, Request, UpdateFeaturesRequest,
     alter_client_quotas_request::{EntityData, EntryData, OpData},
     alter_configs_request::{AlterConfigsResource, AlterableConfig},
     create_partitions_request::CreatePartitionsTopic,
     create_topics_request::CreatableTopic,
+    join_group_request::JoinGroupRequestProtocol,
     leave_group_request::MemberIdentity,
     offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic},
     update_features_request::FeatureUpdateKey,
@@ -121,7 +122,20 @@ async fn further_changes(rows: &mut Rows) {
     rows.audit(UpdateFeaturesRequest { feature_updates: vec![update], ..Default::default() }).await;
 
     let members = vec![MemberIdentity { group_instance_id: Some("a".into()), ..Default::default() }];
-    rows.audit(LeaveGroupRequest { group_id: GROUP.into(), members, ..Default::default() }).await;
+    let leave = LeaveGroupRequest { group_id: GROUP.into(), members, ..Default::default() };
+    assert_eq!(rows.audit(leave.clone()).await, "");
+
+    let join = JoinGroupRequest {
+        group_id: GROUP.into(),
+        group_instance_id: Some("a".into()),
+        session_timeout_ms: 30_000,
+        rebalance_timeout_ms: 100,
+        protocol_type: "consumer".into(),
+        protocols: vec![JoinGroupRequestProtocol { name: "range".into(), ..Default::default() }],
+        ..Default::default()
+    };
+    assert_eq!(rows.ann.call(&join).await.expect("the broker responds").error_code, 0);
+    assert!(rows.audit(leave).await.contains("remove a"));
 
     let hmac =
         rows.ann.call(&CreateDelegationTokenRequest::default()).await.expect("the broker responds").hmac;

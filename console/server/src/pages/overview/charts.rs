@@ -105,6 +105,10 @@ async fn sample_topic(visit: &Visit, past: &Past) -> Markup {
 async fn total_lag(cluster: &Cluster) -> klamm_sdk::Result<(Option<i64>, u32)> {
     let (groups, silent) = cluster.groups_and_silent_brokers().await?;
     let ids: Vec<Str> = groups.into_iter().map(|group| group.id).collect();
+    if !klamm_observer::Rights::on_cluster(cluster).await.denied_groups(cluster, &ids).await.is_empty() {
+        return Ok((None, ids.len() as u32));
+    }
+
     let lags = klamm_observer::committed_lags(cluster, &ids).await?;
 
     let known = lags.values().map(|one| one.as_ref().ok().filter(|one| one.lag.unknown.is_empty()));
