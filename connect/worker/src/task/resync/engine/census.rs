@@ -234,8 +234,16 @@ impl<'a> Census<'a> {
 
             while candidates.len() >= BATCH_ROWS || (cursor.is_none() && !candidates.is_empty()) {
                 let batch = Vec::from_iter(candidates.drain(..candidates.len().min(BATCH_ROWS)));
-                let rows = self.examine(site, batch, doomed).await?;
-                self.tally(site, &rows, doomed, &mut surplus).await?;
+                let mut rows = self.examine(site, batch, doomed).await?;
+
+                if doomed.is_empty() && !self.has_read_history && rows.iter().any(|row| row.writer.is_none())
+                {
+                    self.read(site, between(&Offsets::new(), &self.from), Stretch::History).await?;
+                    self.has_read_history = true;
+                    // The history finds no author for a row that a record has deleted meanwhile.
+                    rows = self.examine(site, rows, doomed).await?;
+                }
+                self.tally(&rows, doomed, &mut surplus);
             }
             if cursor.is_none() {
                 return Ok(surplus);
@@ -243,18 +251,7 @@ impl<'a> Census<'a> {
         }
     }
 
-    async fn tally(
-        &mut self,
-        site: &mut dyn Site,
-        rows: &[StoredRow],
-        doomed: &[Author],
-        surplus: &mut Surplus,
-    ) -> Result<()> {
-        if doomed.is_empty() && !self.has_read_history && rows.iter().any(|row| row.writer.is_none()) {
-            self.read(site, between(&Offsets::new(), &self.from), Stretch::History).await?;
-            self.has_read_history = true;
-        }
-
+    fn tally(&self, rows: &[StoredRow], doomed: &[Author], surplus: &mut Surplus) {
         for row in rows {
             let author = self.author_of(row);
             if author == Author::Other {
@@ -269,7 +266,6 @@ impl<'a> Census<'a> {
                 surplus.sample.push(shorten(&row.key));
             }
         }
-        Ok(())
     }
 
     /// Returns those of the rows that are truly unconfirmed.

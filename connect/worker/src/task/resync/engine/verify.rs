@@ -21,6 +21,8 @@ use tokio::time::{Instant, sleep};
 
 const SUSPECT_BYTES_MAX: usize = 8 << 20;
 const ROUNDS: usize = 2;
+/// New rows can push a suspect into a later key range. A deleted one is in none, so the search needs an end.
+const REREAD_RANGES_MAX: usize = 8;
 /// Further differences are counted without step 2, which would take hours for a column that is wrong in all rows.
 const RECHECKED_MAX: u64 = 10_000;
 
@@ -149,25 +151,29 @@ impl Comparison<'_> {
         Ok(())
     }
 
-    async fn keep_unchanged(&mut self, wrong: Findings) -> Result<Findings> {
+    async fn keep_unchanged(&mut self, mut wrong: Findings) -> Result<Findings> {
         let ranges = BTreeSet::from_iter(wrong.keys().filter_map(|key| self.ranges.get(key).cloned()));
+        let count = wrong.len();
 
         let mut unchanged = Findings::new();
         for range in ranges {
-            // New rows may have pushed the last ones into the next range.
-            let mut page = self.source.read_range(range.as_deref()).await?;
-            if page.next.is_some() {
-                page.rows.extend(self.source.read_range(page.next.as_deref()).await?.rows);
-            }
+            let mut cursor = range.clone();
+            for _ in 0..REREAD_RANGES_MAX {
+                let page = self.source.read_range(cursor.as_deref()).await?;
+                for (key, (difference, now)) in self.compare(page.rows).await? {
+                    if wrong.remove(&key).is_some_and(|(_, then)| then.record.value == now.record.value) {
+                        unchanged.insert(key, (difference, now));
+                    }
+                }
 
-            let mut found = self.compare(page.rows).await?;
-            found.retain(|key, (_, now)| {
-                wrong.get(key).is_some_and(|(_, then)| then.record.value == now.record.value)
-            });
-            unchanged.append(&mut found);
+                cursor = page.next;
+                if cursor.is_none() || wrong.keys().all(|key| self.ranges.get(key) != Some(&range)) {
+                    break;
+                }
+            }
         }
 
-        self.report.busy += (wrong.len() - unchanged.len()) as u64;
+        self.report.busy += (count - unchanged.len()) as u64;
         Ok(unchanged)
     }
 
