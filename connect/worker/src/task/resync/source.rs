@@ -15,6 +15,7 @@ use crate::{
 };
 use klamm_connect_api::{Result, SnapshotEvent, SourceTask};
 use klamm_connect_client::{CopyState, VerifyState};
+use klamm_connect_transforms::Course;
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
@@ -164,12 +165,25 @@ impl<'a> SnapshotKeeper<'a> {
                 self.clear_drift(&table.name, &next.topic);
             }
             Err(obstacle) => {
-                self.report_missed_deletes(&next);
+                // The obstacle may pass, as while a migration replaces a key. The next snapshot then clears this.
+                if *has_missed_deletes && self.may_have_records(&table.topic).await? {
+                    self.resolved.context.remarks.record_drift(
+                        &table.name,
+                        "missed deletes",
+                        describe_missed_deletes(&next),
+                        format!("Remove them from its copies yourself. A resync cannot, because {obstacle}."),
+                    );
+                }
                 next.failure = Some(obstacle.0);
-                next.has_missed_deletes = false;
             }
         }
         Ok(Some(next))
+    }
+
+    async fn may_have_records(&self, topic: &str) -> Result<bool> {
+        let Ok(course) = Course::of(&self.resolved.settings, topic) else { return Ok(true) };
+        let mark = retry!(self.run, BROKERS, Mark::take(&self.resolved.context.cluster, &course.topic))?;
+        Ok(mark.has_topic())
     }
 
     /// `lossy` are the topics, before the transformations, of which a record was rejected and tolerated.
@@ -221,11 +235,10 @@ impl<'a> SnapshotKeeper<'a> {
     }
 
     fn report_missed_deletes(&self, snapshot: &Snapshot) {
-        let Snapshot { table, cause, .. } = snapshot;
         if snapshot.has_missed_deletes {
             self.resolved.context.remarks.record_incident(
-                &format!("missed deletes in {}", table.name),
-                format!("table {} may have lost rows for which its topic has no delete events: {cause}", table.name),
+                &format!("missed deletes in {}", snapshot.table.name),
+                describe_missed_deletes(snapshot),
                 "A resync removes them only from the keyed JDBC and lakehouse tables of this Connect cluster. Remove \
                  them from other consumers yourself.",
             );
@@ -242,4 +255,8 @@ impl<'a> SnapshotKeeper<'a> {
         retry!(self.run, BROKERS, self.resolved.context.remarks.save_news())?;
         retry!(self.run, BROKERS, notes::write(&self.run.worker, &changed))
     }
+}
+
+fn describe_missed_deletes(Snapshot { table, cause, .. }: &Snapshot) -> String {
+    format!("table {} may have lost rows for which its topic has no delete events: {cause}", table.name)
 }
