@@ -10,6 +10,7 @@ mod world;
 use crate::{
     Loggers, Plugins, job,
     settings::{Providers, WorkerSettings},
+    store::OffsetStore,
     worker::Worker,
 };
 use klamm_connect_core::Settings;
@@ -40,7 +41,12 @@ fn worker(world: &Shared) -> Arc<Worker> {
     let plugins = Plugins(vec![Arc::new(world.clone())]);
     let worker = Worker::new("w".into(), settings, plugins, Loggers::detached()).unwrap();
 
-    Arc::new(Worker { clients: Box::new(world.clone()), entropy: Arc::new(world.clone()), ..worker })
+    Arc::new(Worker {
+        clients: Box::new(world.clone()),
+        entropy: Arc::new(world.clone()),
+        offsets: Arc::new(OffsetStore::new(None, None)),
+        ..worker
+    })
 }
 
 /// A worker with one task. To drop it is a kill.
