@@ -128,6 +128,26 @@ def test_a_copy_that_rounds_keys_and_refuses_values_keeps_its_rows(tmp_path, clu
     assert [(kind, column) for kind, _, column in differences(worker)] == [("changed", "id"), ("changed", "code")]
 
 
+@pytest.mark.long
+def test_times_and_decimals_are_keys_and_values_in_mysql_8(tmp_path, cluster):
+    database = start_database(tmp_path / "database", "mysql-8.0")
+    types = ["time(3)", "date", "datetime(6)", "timestamp(3)", "decimal(30,10)"]
+    columns = ", ".join(f"{side}{n} {kind}" for side in "kv" for n, kind in enumerate(types))
+    database.query(f"create table slots (n int not null, {columns}, primary key (k0, k1, k2, k3, k4))")
+    database.query("create table slots_copy like slots")
+    for n, time in enumerate(["10:00:00", "00:00:01", "23:59:59.123"], 1):
+        values = [time, "2024-02-29", f"9999-12-31 {time}", f"2024-02-29 {time}", "12345678901234567890.0000000001"]
+        database.query(f"insert into slots values ({n}{', %s' * 10})", *values, *values)
+
+    worker = poll(tmp_path, cluster, database, "slots", "k0,k1,k2,k3,k4", incrementing_column_name="n")
+    wait_until_equal(database, "slots", "n, v0")
+    connect(worker, "verify", "sink")
+
+    database.query("delete from slots where n = 1")
+    connect(worker, "resync", "source", "test.slots", "--execute", "--delete-in", "sink")
+    wait_until_equal(database, "slots", "n, v0")
+
+
 def test_a_source_and_a_copy_of_b3454a48_go_on(tmp_path, cluster, postgres):
     evolved.restore(tmp_path, postgres)
     postgres.query("insert into evolved (a, b) values (5, 6)")

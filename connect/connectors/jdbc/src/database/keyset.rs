@@ -97,6 +97,7 @@ impl Keyset {
                 (_, SqlType::Bytes) => "UNHEX(?)".to_owned(),
                 (_, SqlType::Float32 | SqlType::Float64) => "CONCAT(?) + 0e0".to_owned(),
                 (_, SqlType::Decimal { scale, .. }) => format!("CAST(? AS DECIMAL(65, {scale}))"),
+                (_, SqlType::Duration) => "CAST(CONCAT(?) AS TIME(6))".to_owned(),
                 _ if is_ordinal(column) => "CAST(CONCAT(?) AS UNSIGNED)".to_owned(),
                 (_, kind) if kind.is_integer() => "CAST(CONCAT(?) AS SIGNED)".to_owned(),
                 _ => "?".to_owned(),

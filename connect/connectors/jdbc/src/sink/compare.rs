@@ -68,13 +68,14 @@ fn postgres_type(column: &Column) -> String {
     }
 }
 
+/// MySQL 8.0 misreads a parameter that is cast to `TIME` directly.
 fn mysql_value(column: &Column) -> String {
     let places = column.time_places.unwrap_or(MOST_PLACES);
 
     match (column.kind, column.cast.as_str()) {
         (SqlType::Decimal { scale, .. }, _) => format!("CAST(? AS DECIMAL(65, {scale}))"),
         (SqlType::Local | SqlType::Instant, _) => format!("CAST(? AS DATETIME({places}))"),
-        (SqlType::Duration, _) => format!("CAST(? AS TIME({places}))"),
+        (SqlType::Duration, _) => format!("CAST(CONCAT(?) AS TIME({places}))"),
         (SqlType::Date, _) => "CAST(? AS DATE)".to_owned(),
         (_, "json") => "CAST(CONCAT(?) AS JSON)".to_owned(),
         (_, "char") => "RTRIM(?)".to_owned(),
