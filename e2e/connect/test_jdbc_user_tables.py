@@ -96,7 +96,7 @@ def test_a_waiting_alteration_is_shown_and_lets_readers_pass(tmp_path, cluster, 
 
 
 @pytest.mark.parametrize("server", SERVERS)
-def test_a_record_reaches_only_the_row_of_its_key(tmp_path, cluster, server, request):
+def test_a_record_that_misses_the_row_of_its_key_is_reported(tmp_path, cluster, server, request):
     database = request.getfixturevalue(server)
     users = [(1, "a", 1), (1, "a", 500), (1, "a", 500), (2, "a", 0), (3, "c", 7)]
     records = [row(id, email=(TEXT, email), balance=(INT, balance)) for id, email, balance in users]
@@ -109,11 +109,26 @@ def test_a_record_reaches_only_the_row_of_its_key(tmp_path, cluster, server, req
     connectors = [upserts, updates | update, accepted | update | {"klamm.check.keys": False}]
     worker = Worker(tmp_path, cluster, connectors).start()
 
-    wait_for_rows(database, "select id, balance from upserts order by id", [(1, 500), (3, 7)])
-    eventually("the log has the rejected record", lambda: "duplicate" in worker.output())
+    balance = 500 if server == "postgres" else 0
+    wait_for_rows(database, "select id, balance from upserts order by id", [(1, balance), (3, 7)])
+    if server == "postgres":
+        eventually("the log has the rejection and its remedy", lambda: "drop that unique index" in worker.output())
+    else:
+        eventually("the task has a notice", lambda: "overwritten another row" in trace(worker, "upserts"))
     eventually("the updates are counted", lambda: "2 values of updates.id" in trace(worker, "updates"))
     eventually("the batch has ended", lambda: committed(cluster, "accepted") == len(users))
     assert not trace(worker, "accepted")
+
+
+@pytest.mark.long
+def test_a_replay_passes_a_unique_value_that_has_moved(tmp_path, cluster, mysql):
+    users = [(1, "a", 1), (1, "b", 2), (2, "a", 3)]
+    records = [row(id, email=(TEXT, email), balance=(INT, balance)) for id, email, balance in users]
+    connector = prepare(cluster, mysql, "replayed", "email varchar(80) unique, balance int", records)
+    mysql.query("insert into replayed values (2, 'a', 3)")
+
+    Worker(tmp_path, cluster, [connector | {"errors.tolerance": "none"}]).start()
+    wait_for_rows(mysql, "select * from replayed order by id", users[1:])
 
 
 @pytest.mark.long

@@ -37,7 +37,7 @@ pub const CHECK_KEYS: Key = Key::new(
     "klamm.check.keys",
     Type::Boolean,
     "true",
-    "Rejects a MySQL upsert into the row of another key, and counts updates that match no row or several.",
+    "Reports a MySQL upsert into the row of another key, and counts updates that match no row or several.",
 );
 pub const TABLE: Key = Key::new(
     "table.name.format",

@@ -5,7 +5,8 @@ use super::{
     statement::{Action, Row},
     transaction::Run,
 };
-use klamm_connect_api::{Misfit, Rejected, Remarks};
+use crate::database::TableName;
+use klamm_connect_api::{Misfit, Origin, Rejected, Remarks};
 use klamm_connect_core::Settings;
 use std::collections::{BTreeMap, HashSet};
 
@@ -87,6 +88,24 @@ impl Misfits {
             }
             !gaps.keys.is_empty()
         });
+    }
+
+    pub fn report_overwrite(
+        &self,
+        table: &TableName,
+        Origin { partition: (topic, index), offset, .. }: &Origin,
+    ) {
+        self.remarks.record_drift(
+            topic,
+            "other row",
+            format!(
+                "an upsert has overwritten another row of {table} with the same unique value, in the batch from \
+                 offset {offset} of {topic}-{index}"
+            ),
+            "If records were only repeated, later ones have corrected it: `klamm connect verify` checks a copy. \
+             Otherwise drop the other unique index, and repair the rows, as with `klamm connect resync`. If this is \
+             intended, set klamm.check.keys=false.",
+        );
     }
 
     /// Each row of the table has been written again. A column that rounds has done so again.

@@ -262,6 +262,9 @@ impl Task {
                 connection.commit().await?;
                 rejects.rejected.sort_by_key(|rejected| rejected.index);
                 runs.iter().for_each(|run| self.misfits.report(run, &rejects.rejected));
+                for (table, index) in &rejects.overwrites {
+                    self.misfits.report_overwrite(table, &records[*index].origin);
+                }
                 return Ok(rejects.rejected);
             }
 

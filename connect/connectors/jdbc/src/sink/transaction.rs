@@ -10,7 +10,7 @@ use super::{
     statement::{Action, GUARD_ERROR, Row, Target},
 };
 use crate::{
-    database::{Cause, Connection, Dialect, Failure},
+    database::{Cause, Connection, Dialect, Failure, TableName},
     mapping::Mapping,
 };
 use klamm_connect_api::{Rejected, SinkRecord};
@@ -18,8 +18,10 @@ use klamm_connect_core::{DataError, Settings, common};
 use std::sync::Arc;
 
 const CHECK_CONSTRAINTS: &str = "SET CONSTRAINTS ALL IMMEDIATE";
-const OTHER_ROW: &str = "the record duplicates a unique value of a row with another key, which \
-                         klamm.check.keys=false would overwrite";
+/// How PostgreSQL and MySQL begin the error of a unique index.
+const DUPLICATES: [&str; 2] = ["duplicate key value", "Duplicate entry"];
+const STALE_ROW: &str = ". If a stale row of the copy has that value, delete it or drop that unique index, and \
+                         restart the task";
 
 /// Consecutive records with the same plan.
 pub struct Run {
@@ -149,13 +151,21 @@ async fn write_rows(
     while let Some(rows) = pending.pop() {
         let Some(statement) = target.statement(rows) else { continue };
         connection.set_savepoint().await?;
-        let failure = match connection.execute(statement).await {
+        let mut outcome = connection.execute(statement).await;
+
+        // A refusal would fail each replay in which a unique value has passed from one row to another.
+        if target.is_guarded
+            && outcome.as_ref().is_err_and(|failure| failure.message == GUARD_ERROR)
+            && let Some(unguarded) = (Target { is_guarded: false, ..target.clone() }).statement(rows)
+        {
+            outcome = connection.execute(unguarded).await;
+            rejects.overwrites.extend(outcome.is_ok().then(|| (target.table.clone(), rows[0].index)));
+        }
+
+        let failure = match outcome {
             Ok(found) => {
                 unmatched += found.abs_diff(rows.len() as u64);
                 None
-            }
-            Err(failure) if target.is_guarded && failure.message == GUARD_ERROR => {
-                Some(Failure::new(Cause::Row, OTHER_ROW))
             }
             Err(failure) if failure.cause == Cause::Row => Some(failure),
             Err(failure) => return Err(failure.during(format_args!("cannot write to {}", target.table))),
@@ -163,7 +173,11 @@ async fn write_rows(
         connection.end_savepoint(failure.is_none()).await?;
         match (failure, rows) {
             (None, _) => {}
-            (Some(failure), [row]) => rejects.add(row.index, failure.during(&target.table).message)?,
+            (Some(failure), [row]) => {
+                let is_duplicate = DUPLICATES.iter().any(|start| failure.message.starts_with(start));
+                let hint = if is_duplicate && target.action == Action::Upsert { STALE_ROW } else { "" };
+                rejects.add(row.index, failure.during(&target.table).message + hint)?;
+            }
             (Some(_), _) => {
                 let (first, second) = rows.split_at(rows.len() / 2);
                 pending.extend([second, first]);
@@ -179,6 +193,8 @@ pub struct Rejects<'a> {
     /// As in Java, a row is left out only if it leaves a trace. One missing column would drop all rows.
     is_reported: bool,
     pub rejected: Vec<Rejected>,
+    /// The table and the first record of each statement that has overwritten the row of another key.
+    pub overwrites: Vec<(TableName, usize)>,
 }
 
 impl<'a> Rejects<'a> {
@@ -190,6 +206,7 @@ impl<'a> Rejects<'a> {
                 || Mapping::given(settings).is_some_and(|mapping| mapping.skips_unreported)
                 || !settings.text(&common::DEAD_LETTER_TOPIC).is_empty(),
             rejected: Vec::new(),
+            overwrites: Vec::new(),
         }
     }
 
