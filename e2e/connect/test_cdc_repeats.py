@@ -128,3 +128,17 @@ def test_a_heartbeat_query_and_accepted_zero_dates_fail_no_check(capture):
     capture.start(settings)
     capture.wait("the statement runs", lambda: ("u", 1) in capture.changes())
     assert not capture.raised()
+
+
+@pytest.mark.parametrize(("kind", "verb"), [("postgres", "drop"), ("mariadb", "drop"), ("postgres", "truncate")])
+def test_the_rows_of_a_recreated_or_truncated_table_wait_for_consent(capture, verb):
+    def copies():
+        tables = capture.worker.call("GET", "/connectors/source/resync")[1]["tables"]
+        return [(copy["state"], copy["unconfirmed"]) for table in tables for copy in table["copies"]]
+
+    capture.insert(2, 5)
+    start_with_lake(capture, {"klamm.reread.on.alter": True})
+
+    capture.run(f"{verb} table items", "create table if not exists items (id int primary key, note text)")
+    capture.run("alter table items add size int default 7", "insert into items (id) values (9)")
+    capture.wait("the copy keeps its rows", lambda: copies() == [("waiting", 5)])

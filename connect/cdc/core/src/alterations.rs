@@ -13,7 +13,7 @@ pub const GAINED_KEY: &str = "it has gained a key";
 pub(crate) const CASCADED: &str = "a foreign key may have cascaded to it";
 const REKEYED: &str = "its key has changed";
 
-const MISSED_DELETES: &str = "missed deletes";
+pub(crate) const MISSED_DELETES: &str = "missed deletes";
 const OTHER_CONSUMERS: &str = "Other consumers of its topic must remove such rows themselves.";
 
 /// Returns the cause if the table must get a resync. Otherwise it records an incident for each column.

@@ -136,6 +136,8 @@ pub struct ListedTable {
     pub is_streamed_whole: bool,
     /// Why it has this identity, if its topic may have older rows.
     pub cause: Option<String>,
+    /// Set if it has taken the name of another table. It differs for each table that does so.
+    pub successor: Option<u32>,
     /// Counts the changes of its foreign keys, around which a cascade can have had no [`Event::Cascade`].
     pub foreign_keys: u32,
     /// The server leaves out some of its rows or changes, beyond what the connector's settings say.
@@ -151,6 +153,7 @@ impl ListedTable {
             identity: String::new(),
             is_streamed_whole: false,
             cause: None,
+            successor: None,
             foreign_keys: 0,
             is_filtered: false,
         }

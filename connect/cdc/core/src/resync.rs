@@ -24,6 +24,8 @@ pub struct Restart {
     pub cause: String,
     pub is_same_database: bool,
     pub has_missed_deletes: bool,
+    /// See [`KnownTable::was_emptied`].
+    pub emptied: Vec<TableName>,
 }
 
 pub struct Resyncs {
@@ -96,8 +98,15 @@ impl Resyncs {
         let is_pending = known.is_some_and(|(_, is_pending)| is_pending);
         let known = known.map(|(known, _)| known);
 
+        // The copies of such a table may be the last place that has its former rows.
+        let was_emptied = known.is_some_and(|known| known.was_emptied)
+            || self.restart.as_ref().is_some_and(|restart| restart.emptied.contains(name));
+        let is_replaced =
+            table.successor.is_some() && table.successor != known.and_then(|known| known.successor);
+        let is_continuous = !was_emptied && !is_replaced;
+
         if let Some(id) = self.requests.remove(&name.to_string()).filter(|id| Some(id) != last_id) {
-            return Ok(self.begin(table, id, "it was requested".to_owned(), true));
+            return Ok(self.begin(table, id, "it was requested".to_owned(), is_continuous));
         }
         let is_resyncing = is_pending && last_id.is_some();
         if !is_wanted && !is_resyncing {
@@ -110,6 +119,8 @@ impl Resyncs {
             restart.cause.clone()
         } else if is_renewed && (is_resyncing || !table.is_streamed_whole) {
             table.cause.clone().unwrap_or_else(|| "its rows may have changed without events".to_owned())
+        } else if was_emptied && is_resyncing {
+            "a TRUNCATE was skipped during its resync".to_owned()
         } else if known.is_some_and(|known| known.is_stale) && !is_pending && !is_paused {
             alterations::CASCADED.to_owned()
         } else {
@@ -123,7 +134,12 @@ impl Resyncs {
                 None if cause == alterations::CASCADED => self.config.settings.flag(&REREAD_CASCADES),
                 None => self.config.rereads(name)?,
             };
-            return Ok(self.begin(table, uuid::Uuid::new_v4().to_string(), cause, may_delete));
+            return Ok(self.begin(
+                table,
+                uuid::Uuid::new_v4().to_string(),
+                cause,
+                may_delete && is_continuous,
+            ));
         }
         // The user has asked for this snapshot, and the events of a gap would be lost without it.
         if self.restart.is_some() || is_pending {

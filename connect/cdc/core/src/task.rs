@@ -116,6 +116,7 @@ impl CaptureTask {
                 .to_owned(),
             is_same_database: !was_reset,
             has_missed_deletes: was_reset,
+            emptied: restored.snapshots.as_ref().map(Snapshots::emptied_tables).unwrap_or_default(),
         });
 
         let now = Instant::now();
@@ -198,7 +199,9 @@ impl CaptureTask {
         }
 
         let cause = format!("the log position was lost: {cause}");
-        self.resyncs.restart = Some(Restart { cause, is_same_database, has_missed_deletes: true });
+        let mut emptied = self.snapshots.emptied_tables();
+        emptied.extend(self.resyncs.restart.take().into_iter().flat_map(|restart| restart.emptied));
+        self.resyncs.restart = Some(Restart { cause, is_same_database, has_missed_deletes: true, emptied });
         self.abandoned = Some(self.last_offset.clone());
         self.snapshots = Snapshots::default();
         self.writer.transactions.restore(&Position::new());
@@ -303,7 +306,7 @@ impl CaptureTask {
                     self.snapshots.redefine(table);
                     self.list_at = began;
                 }
-                Event::Cascade(table) => self.snapshots.mark_stale(table),
+                Event::Cascade(table) => self.snapshots.mark(table, |known| known.is_stale = true),
                 _ => {}
             }
             self.writer.write_event(event)?;
@@ -318,13 +321,27 @@ impl CaptureTask {
     }
 
     /// Debezium's default skips it, which few users have chosen.
-    fn note_truncate(&self, table: &TableName) {
+    fn note_truncate(&mut self, table: &TableName) {
+        if self.config.settings.list(&settings::SKIPPED).contains(&"t") {
+            self.snapshots.mark(table, |known| known.was_emptied = true);
+
+            // A resync that is under way must not end before the listing has replaced it.
+            if self
+                .snapshots
+                .progress()
+                .any(|(known, is_pending)| is_pending && known.name == *table && known.resync.is_some())
+            {
+                self.snapshots.redefine(table);
+                self.list_at = Instant::now();
+            }
+        }
+
         if self.config.settings.given(&settings::SKIPPED).is_none() {
             alterations::report_drift(
                 &self.config,
                 &self.remarks,
                 &table.to_string(),
-                "truncate",
+                alterations::MISSED_DELETES,
                 format!("it has skipped a TRUNCATE of {table}, so copies of the table keep the old rows"),
                 "Set skipped.operations=none to send such events, or t to skip them silently.",
             );

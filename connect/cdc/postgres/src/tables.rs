@@ -191,6 +191,7 @@ impl Tables {
                 identity,
                 is_streamed_whole,
                 cause,
+                successor: is_successor.then_some(table.oid),
                 ..survey.listed(table, &context.config.settings)
             });
         }

@@ -38,6 +38,11 @@ pub struct KnownTable {
     pub is_stale: bool,
     #[serde(default)]
     foreign_keys: u32,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub successor: Option<u32>,
+    /// A truncate was skipped since its last resync began, so its copies may be the only place with those rows.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub was_emptied: bool,
 }
 
 /// What a listed table gets.
@@ -137,12 +142,21 @@ impl Snapshots {
         self.tables.iter().enumerate().map(|(place, table)| (table, place >= self.scan.done))
     }
 
-    pub fn mark_stale(&mut self, name: &TableName) {
-        if let Some(place) = self.tables.iter().position(|table| table.name == *name && !table.is_stale) {
+    /// Sets a flag of a table.
+    pub fn mark(&mut self, name: &TableName, set: fn(&mut KnownTable)) {
+        let Some(place) = self.tables.iter().position(|table| table.name == *name) else { return };
+        let mut marked = self.tables[place].clone();
+        set(&mut marked);
+
+        if marked != self.tables[place] {
             let mut tables = self.tables.to_vec();
-            tables[place].is_stale = true;
+            tables[place] = marked;
             self.tables = tables.into();
         }
+    }
+
+    pub fn emptied_tables(&self) -> Vec<TableName> {
+        self.tables.iter().filter(|table| table.was_emptied).map(|table| table.name.clone()).collect()
     }
 
     pub fn scan(&self) -> &Scan {
@@ -176,7 +190,11 @@ impl Snapshots {
         listed.sort_by(|(one, _), (other, _)| (one.has_key, &one.name).cmp(&(other.has_key, &other.name)));
 
         let mut ranked = Vec::new();
-        for (ListedTable { name, identity, has_key, is_streamed_whole, foreign_keys, .. }, demand) in listed {
+        for (
+            ListedTable { name, identity, has_key, is_streamed_whole, foreign_keys, successor, .. },
+            demand,
+        ) in listed
+        {
             let place: Option<usize> = places.get(&name).copied();
             let is_resync = matches!(demand, Demand::Resync(_));
             let same = place.filter(|place| self.tables[*place].identity == identity && !is_resync);
@@ -187,6 +205,10 @@ impl Snapshots {
                 Some(known) => known.is_stale || known.foreign_keys != foreign_keys,
                 None => !is_due && foreign_keys > 0,
             } && demand != Demand::Nothing;
+            let was_emptied = !is_resync && place.is_some_and(|place| self.tables[place].was_emptied);
+            // It counts as known only once a resync has passed the doubt on.
+            let successor =
+                if is_resync { successor } else { place.and_then(|place| self.tables[place].successor) };
             let resync = match demand {
                 Demand::Resync(id) => Some(id),
                 _ => same.and_then(|place| self.tables[place].resync.clone()),
@@ -197,7 +219,16 @@ impl Snapshots {
             }
             ranked.push((
                 (is_pending, same.unwrap_or(usize::MAX)),
-                KnownTable { name, identity, has_key, resync, is_stale, foreign_keys },
+                KnownTable {
+                    name,
+                    identity,
+                    has_key,
+                    resync,
+                    is_stale,
+                    foreign_keys,
+                    successor,
+                    was_emptied,
+                },
             ));
         }
         ranked.sort_by_key(|(rank, _)| *rank);

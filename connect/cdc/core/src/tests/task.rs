@@ -154,6 +154,22 @@ async fn each_repeated_snapshot_is_a_resync_and_an_outbox_gets_none() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn the_resync_after_a_skipped_truncate_needs_consent() {
+    const SETTINGS: &str = "table.include.list=s.a klamm.reread.on.alter=true";
+
+    for mode in ["initial", "always"] {
+        let pipeline = Pipeline::with_rows();
+        pipeline.run(SETTINGS, 9).await;
+        pipeline.server.run("a", Statement::Truncate);
+        pipeline.run(SETTINGS, 9).await;
+
+        pipeline.server.0.lock().identity = "altered".into();
+        let mut task = pipeline.start(&format!("{SETTINGS} snapshot.mode={mode}")).await.unwrap();
+        assert_eq!(snapshot_events(&mut task), "doubted s.a");
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_failing_heartbeat_query_is_reported() {
     let pipeline = Pipeline::default();
     pipeline.run("heartbeat.interval.ms=100 heartbeat.action.query=VACUUM", 9).await;

@@ -227,7 +227,11 @@ impl Definitions {
                     cause,
                 );
             }
-            self.edit().captures.insert(name.clone(), Capture { cause, ..Capture::default() });
+            // It may have been created anew meanwhile.
+            self.edit().captures.insert(
+                name.clone(),
+                Capture { successor: cause.as_ref().map(|_| rand::random()), cause, ..Capture::default() },
+            );
         }
         self.describe(name)
     }
@@ -426,7 +430,7 @@ impl Definitions {
         let names = self.state.captures.keys().chain(waiting);
 
         let listed = names.filter(|name| self.table(name).is_none_or(|table| !table.sequence)).map(|name| {
-            let Capture { identity, is_streamed_whole, cause, foreign_keys, .. } =
+            let Capture { identity, is_streamed_whole, cause, foreign_keys, successor, .. } =
                 self.state.captures.get(name).cloned().unwrap_or_default();
             let has_key = self.table(name).is_none_or(|table| !table.key().is_empty());
             ListedTable {
@@ -434,6 +438,7 @@ impl Definitions {
                 is_streamed_whole,
                 cause,
                 foreign_keys,
+                successor,
                 ..ListedTable::new(shared_name(name), has_key)
             }
         });

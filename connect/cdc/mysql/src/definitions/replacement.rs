@@ -26,6 +26,7 @@ impl Definitions {
             if !is_replaced {
                 continue;
             }
+            self.edit().captures.entry(name.clone()).or_default().successor = Some(rand::random());
 
             let config = &self.server.config;
             if !is_online_change

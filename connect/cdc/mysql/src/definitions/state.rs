@@ -16,6 +16,9 @@ pub struct Capture {
     /// Why it has changed, if the topic may have older rows.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cause: Option<String>,
+    /// See [`klamm_cdc::ListedTable::successor`].
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub successor: Option<u32>,
     /// The stream has created it with that identity.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_streamed_whole: bool,
