@@ -1,6 +1,7 @@
 """Copies that have more rows than their source on purpose keep them in a resync."""
 
 import json
+import re
 
 import pytest
 from cdc.connectors import connector
@@ -146,3 +147,65 @@ def test_the_last_copy_of_a_recreated_table(tmp_path, copies):
     database.query(f"drop table t; {TABLE}")
     copies.wait_for_resync()
     copies.expect({1: 0, 2: 0})
+
+
+@pytest.mark.parametrize("host", ["127.0.0.1", "localhost"])
+def test_a_shard_with_its_own_sink(tmp_path, cluster, copies, host):
+    [copy] = copies.replicas = copies.replicas[:1]
+    database = create(tmp_path / "database", [1], f"{TABLE}; create table u (like t including all)")
+    cluster.create_topic("db.public.u")
+    url = re.sub(r"//[^:]+", f"//{host}", copy.connector["connection.url"])
+    copies.start(connector(database, ["t", "u"]))
+    copies.expect({1: 0})
+
+    other = copy.connector | {"name": "other", "topics": "db.public.u", "connection.url": url}
+    assert copies.worker.call("PUT", "/connectors/other/config", other)[0] == 201
+    database.query("insert into u values (2, 0)")
+    copies.expect({1: 0, 2: 0})
+
+    if url == copy.connector["connection.url"]:
+        assert "1 row of other writers" in copies.resync(names_copies=True)
+    else:
+        assert "never in the topic" in copies.resync(code=1)
+    copies.expect({1: 0, 2: 0})
+
+
+@pytest.mark.parametrize("mode", ["drop", "rewrite-with-tombstone"])
+def test_rows_that_have_outlived_their_deletes(tmp_path, copies, mode):
+    copy = copies.replicas[0]
+    setting = "transforms.t.delete.tombstone.handling.mode"
+    copy.connector[setting] = mode
+    database = create(tmp_path / "database", [1, 2], f"{TABLE}; alter table t replica identity full")
+    copies.start(connector(database, ["t"]) | {"tombstones.on.delete": False})
+    copies.expect({1: 0, 2: 0})
+
+    database.query("delete from t where id = 1")
+    copies.expect({2: 0}, copies.replicas[1:])
+    if mode == "drop":
+        assert "may be wanted" in connect(copies.worker, "verify", copy.name, code=1)
+        copy.configure(copies.worker, {setting: "tombstone"})
+    else:
+        connect(copies.worker, "verify", copy.name)
+
+    database.query(CONVERT)
+    copies.wait_for_resync()
+    assert "whose deletes are in the topic" in copies.resync(code=1)
+    copies.expect({1: 0, 2: 1}, [copy])
+
+
+def test_the_rows_of_a_deleted_connector(tmp_path, copies):
+    database = create(tmp_path / "database", [1, 2])
+    copies.start(connector(database, ["t"], 1) | {"name": "former"})
+    copies.expect({1: 0, 2: 0})
+
+    assert copies.worker.call("DELETE", "/connectors/former")[0] == 204
+    eventually("the task has ended", lambda: not database.query("select 1 from pg_replication_slots where active"))
+    database.query("delete from t where id = 1; update t set n = 1")
+    assert copies.worker.call("PUT", "/connectors/source/config", connector(database, ["t"]))[0] == 201
+    copies.expect({1: 0, 2: 1})
+
+    assert connect(copies.worker, "verify", "source", code=1).count("id=1 is only in the copy") == 2
+    assert "a deleted connector" in copies.resync(code=1)
+    copies.expect({1: 0, 2: 1})
+    copies.resync(names_copies=True)
+    copies.expect({2: 1})

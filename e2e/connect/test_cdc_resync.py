@@ -195,3 +195,39 @@ def test_each_value_of_the_annotation_acts_once(tmp_path, shop):
         assert first != second == reverted
     finally:
         klamm("down", cwd=tmp_path, check=False)
+
+
+@pytest.mark.long
+def test_a_row_that_the_sink_rejects_fails_the_resync(tmp_path, cluster, shop):
+    shop.copies = [shop.jdbc]
+    shop.jdbc.connector["errors.tolerance"] = "all"
+    worker = shop.start(tmp_path / "worker", cluster)
+    shop.database.query(f"alter table {shop.jdbc.name} add constraint cheap check (price < 500)")
+    shop.change_silently("delete from orders where id = 1; update orders set price = 500 where id = 2")
+
+    assert "has skipped a row" in connect(worker, "resync", "source", "orders", "--execute", code=1)
+    eventually("the sink warns", lambda: "is not complete" in trace(worker, shop.jdbc.name))
+    assert len(shop.jdbc.read()) == 100
+
+    shop.database.query(f"alter table {shop.jdbc.name} drop constraint cheap")
+    connect(worker, "resync", "source", "orders", "--execute")
+    shop.wait_until_equal()
+
+
+@pytest.mark.long
+def test_a_table_without_a_topic_is_reported_and_repaired_before_the_commit_interval(tmp_path, cluster, shop):
+    shop.database.query("create table blank (id int primary key)")
+    source = connector(shop.database, ["orders", "blank"]) | {"snapshot.mode": "no_data"}
+    lake = shop.lake.connector | {"topics.regex": r"db\.public\..*", "table.commit.interval.ms": 600_000}
+    del lake["topics"]
+    shop.copies = [shop.lake]
+    worker = Worker(tmp_path / "worker", cluster, [source, lake]).start()
+    eventually("the source streams", lambda: shop.database.query("select 1 from pg_replication_slots where active"))
+
+    printed = connect(worker, "verify", "lake", code=1)
+    assert "public.orders is not compared: it has no topic" in printed
+    assert "blank" not in printed
+
+    connect(worker, "resync", "source", "orders", "--execute")
+    shop.wait_until_equal()
+    connect(worker, "verify", "lake")

@@ -55,7 +55,7 @@ def test_a_resync_undoes_what_another_engine_has_written(tmp_path, cluster, data
     extra = "id=5" if mode == "changes" else "_kafka_key=null"
     assert differences(worker) == [*changed, ("extra", extra), ("missing", "id=2")]
 
-    connect(worker, "resync", "source", "orders", "--execute")
+    connect(worker, "resync", "source", "orders", "--execute", "--delete-in", "sink")
     wait_until_equal(database, location, "Delta", "id", "price")
     connect(worker, "verify", "sink")
 

@@ -32,13 +32,24 @@ pub async fn run(Arguments { sink, tables, rate, query }: Arguments) -> anyhow::
     print(query.output, &reports)?;
 
     if let Some(first) = reports.iter().find(|report| report.state == VerifyState::Different) {
-        bail!(
-            "the copy differs from its source; `klamm connect resync {} {}` repairs it",
-            first.source,
-            first.table
-        );
+        let resyncs = worker.resyncs(&first.source).await.unwrap_or_default();
+        let last = resyncs.iter().find(|resync| resync.table == first.table);
+        bail!("the copy differs from its source; {}", advise(first, last.map_or("", |resync| &resync.cause)));
     }
     check_compared(&reports)
+}
+
+/// `last_cause` is that of the table's last resync.
+fn advise(report: &Verification, last_cause: &str) -> String {
+    let command = format!("`klamm connect resync {} {}`", report.source, report.table);
+
+    if report.missing + report.changed == 0 && !report.reasons.is_empty() {
+        format!("its extra rows may be wanted, so {command} deletes them only with --delete-in")
+    } else if last_cause.contains("cascaded") {
+        format!("rows that a cascade has changed differ until the next automatic resync, or until {command}")
+    } else {
+        format!("{command} repairs it")
+    }
 }
 
 pub fn check_compared(reports: &[Verification]) -> anyhow::Result<()> {
@@ -138,4 +149,19 @@ pub fn print(format: Format, reports: &[Verification]) -> anyhow::Result<()> {
         }
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_advice_explains_extra_rows() {
+        let mut report = Verification { extra: 1, ..Verification::default() };
+        assert!(advise(&report, "it was requested").ends_with("repairs it"));
+        assert!(advise(&report, "a foreign key may have cascaded to it").contains("next automatic resync"));
+
+        report.reasons.push("the sink does not apply deletes".to_owned());
+        assert!(advise(&report, "").contains("may be wanted"));
+    }
 }

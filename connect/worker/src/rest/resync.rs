@@ -12,9 +12,10 @@ use crate::{
     },
     worker::{Resolved, Worker},
 };
-use klamm_connect_api::{Direction, SourceTable};
+use klamm_connect_api::{Direction, SourceTable, TableReader};
 use klamm_connect_client::{
     CopyResync, CopyState, Resync, ResyncRequest, ResyncSummary, SnapshotState, Verification, VerifyRequest,
+    VerifyState,
 };
 use klamm_connect_state::Target;
 use klamm_connect_transforms::Course;
@@ -50,11 +51,19 @@ fn new_id(worker: &Worker) -> String {
 }
 
 /// Returns `None` for a connector that reads no tables.
-async fn list_tables(source: &Resolved) -> Result<Option<Vec<SourceTable>>, Failure> {
+async fn list_tables(source: &Resolved) -> Result<Option<(Vec<SourceTable>, Box<dyn TableReader>)>, Failure> {
     let Some(mut reader) = source.plugin.table_reader(&source.settings, &source.context).await? else {
         return Ok(None);
     };
-    Ok(Some(reader.list().await?))
+    Ok(Some((reader.list().await?, reader)))
+}
+
+async fn has_rows(reader: &mut dyn TableReader, table: &str) -> Result<bool, Failure> {
+    let mut page = reader.read(table, None).await?;
+    while page.rows.is_empty() && page.next.is_some() {
+        page = reader.read(table, page.next.as_deref()).await?;
+    }
+    Ok(!page.rows.is_empty())
 }
 
 /// A table can be named without its schema, if that is unambiguous.
@@ -174,7 +183,7 @@ fn find_resyncs(
 async fn new_requests(worker: &Worker, name: &str, wanted: &[String]) -> Result<Vec<Request>, Failure> {
     check_running(worker, name)?;
     let source = resolve(worker, name)?;
-    let tables =
+    let (tables, _) =
         list_tables(&source).await?.ok_or_else(|| invalid(format!("{name} is no CDC or JDBC source.")))?;
     let names = select(wanted, tables.iter().map(|table| &table.name))?;
 
@@ -285,7 +294,11 @@ pub async fn verify(worker: &Worker, name: &str, body: Value) -> Answer {
         return Err(invalid("The rate must be positive."));
     }
 
-    let mut found = find_copies(worker, name).await?;
+    let named = resolve(worker, name)?;
+    let existing = named.context.cluster.metadata(None).await.map_err(error)?.topics;
+    let existing = BTreeSet::from_iter(existing.iter().map(|topic| topic.name.to_string()));
+
+    let mut found = find_copies(worker, name, &named, &existing).await?;
     if found.is_empty() {
         return Err(invalid(format!(
             "{name} has no copy to compare. That needs a CDC or JDBC source and a JDBC or table sink in this Connect \
@@ -300,17 +313,33 @@ pub async fn verify(worker: &Worker, name: &str, body: Value) -> Answer {
     for (copy, request) in found {
         check_running(worker, &copy.source).and(check_running(worker, &copy.sink))?;
         reports.push(verification(&copy, &request, None));
+        if !existing.contains(&request.topic) {
+            requests.push((copy.clone(), Note::Verification(without_topic(&copy, &request))));
+        }
         requests.push((copy, Note::Request(Request { rate, ..request })));
     }
     notes::write(worker, &requests).await?;
     reply(202, json!({"tables": reports}))
 }
 
-async fn find_copies(worker: &Worker, name: &str) -> Result<Vec<(Place, Request)>, Failure> {
-    let named = resolve(worker, name)?;
-    let existing = named.context.cluster.metadata(None).await.map_err(error)?.topics;
-    let existing = BTreeSet::from_iter(existing.iter().map(|topic| topic.name.to_string()));
+/// No task has the topic, so none would answer.
+fn without_topic(Place { source, table, .. }: &Place, request: &Request) -> Verification {
+    let reason = format!("it has no topic; `klamm connect resync {source} {table} --execute` sends its rows");
+    Verification {
+        id: request.id.clone(),
+        state: VerifyState::Failed,
+        reasons: vec![reason],
+        ..Verification::default()
+    }
+}
 
+/// It leaves out the tables that have neither an `existing` topic nor rows to compare.
+async fn find_copies(
+    worker: &Worker,
+    name: &str,
+    named: &Resolved,
+    existing: &BTreeSet<String>,
+) -> Result<Vec<(Place, Request)>, Failure> {
     let is_sink = named.plugin.about().direction == Direction::Sink;
     let mut sources = Vec::from_iter(worker.configs.read().connectors().keys().cloned());
     sources.retain(|source| (source == name) != is_sink);
@@ -320,19 +349,27 @@ async fn find_copies(worker: &Worker, name: &str) -> Result<Vec<(Place, Request)
     for source_name in sources {
         let listed = async {
             let source = resolve(worker, &source_name)?;
-            Ok::<_, Failure>((list_tables(&source).await?.unwrap_or_default(), source.settings))
+            Ok::<_, Failure>((list_tables(&source).await?, source.settings))
         };
         let (tables, settings) = match listed.await {
-            Err(_) if is_sink && !may_feed(worker, &source_name, &named) => continue,
+            Err(_) if is_sink && !may_feed(worker, &source_name, named) => continue,
             listed => {
                 listed.map_err(|Failure(status, cause)| Failure(status, format!("{source_name}: {cause}")))?
             }
         };
 
+        let Some((tables, mut reader)) = tables else { continue };
         for table in tables {
             let Ok(Course { topic, .. }) = Course::of(&settings, &table.topic) else { continue };
             for sink in sinks.with_copy_of(&topic) {
-                if existing.contains(&topic) && (!is_sink || sink == name) {
+                if is_sink && sink != name {
+                    continue;
+                }
+                // A table that cannot be read must not pass for an empty one.
+                if existing.contains(&topic)
+                    || (table.obstacle.is_none()
+                        && has_rows(reader.as_mut(), &table.name).await.unwrap_or(true))
+                {
                     let request = Request {
                         id: new_id(worker),
                         table: table.clone(),

@@ -7,7 +7,7 @@ use super::{
     consumer::{Batch, Consumer, Received, size},
     errors::{BadRecords, DeadLetters, Fault, Stage},
     pipeline::{Outcome, Pipeline},
-    resync::CopyKeeper,
+    resync::{CopyKeeper, store_rejections},
 };
 use crate::{
     bugs::Bug,
@@ -156,7 +156,7 @@ impl Sink<'_> {
 
             // After a restart, early commits show whether the task works, and keep its progress from the next one.
             let is_on_trial = committed_at.elapsed() >= IDLE_PUT && run.cause(Subject::Restart).is_some();
-            let is_awaited = committed_at.elapsed() >= IDLE_PUT && keeper.wants_commits();
+            let is_awaited = committed_at.elapsed() >= IDLE_PUT && keeper.wants_commits(&self.consumed);
             if self.task.lock().await.wants_commit()
                 || is_on_trial
                 || is_awaited
@@ -225,7 +225,10 @@ impl Sink<'_> {
             self.count_unavailable(&records);
         }
         let taken = records.len().saturating_sub(rejected.len());
+        let mut skipped_rows = Vec::new();
         for Rejected { index, reason } in rejected {
+            let SinkRecord { record, origin } = &records[index];
+            skipped_rows.extend((!record.value.value.is_null()).then_some(origin));
             let fault = Fault { stage: Stage::Put, class: self.class.to_owned(), error: reason };
             if let Flow::Break(refusal) = self.handle(sources[index], &fault).await? {
                 self.flush_dead_letters().await?;
@@ -233,6 +236,9 @@ impl Sink<'_> {
             }
         }
         self.flush_dead_letters().await?;
+        if !skipped_rows.is_empty() && self.resolved.plugin.keeps_copies() {
+            retry!(self.run, BROKERS, store_rejections(self.run, &skipped_rows))?;
+        }
         retry!(self.run, BROKERS, self.remarks.save_news())?;
 
         for part in raw[..count].chunk_by(|one, next| one.origin.partition == next.origin.partition) {

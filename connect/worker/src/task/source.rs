@@ -119,6 +119,7 @@ pub async fn run(
         }
 
         let events = task.take_snapshot_events();
+        snapshots.store_writers(&records).await?;
         snapshots.before_send(&events).await?;
         last = source.send(records, task.take_offset()).await?;
         let events = if last.error.is_none() { &events[..] } else { &[] };

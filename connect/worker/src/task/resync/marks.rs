@@ -42,6 +42,10 @@ impl Mark {
         self.log.is_some()
     }
 
+    pub fn offset(&self, partition: i32) -> i64 {
+        self.ends.get(partition as usize).map_or(0, |(end, _)| *end)
+    }
+
     pub fn offsets(&self, topic: &str) -> Offsets {
         self.ends.iter().zip(0..).map(|((end, _), index)| ((topic.into(), index), *end)).collect()
     }

@@ -2,6 +2,7 @@
 
 mod engine;
 mod marks;
+mod neighbours;
 pub mod notes;
 mod rows;
 mod sink;
@@ -12,8 +13,8 @@ pub use engine::Consent;
 pub(super) use {sink::CopyKeeper, source::SnapshotKeeper};
 
 use super::Subscription;
-use crate::worker::Worker;
-use klamm_connect_api::{Direction, SourceTable};
+use crate::{job::Run, worker::Worker};
+use klamm_connect_api::{Direction, Origin, SourceTable};
 use klamm_connect_core::{DataError, Settings};
 use klamm_connect_transforms::Course;
 use klamm_types::Str;
@@ -23,6 +24,22 @@ use std::collections::BTreeSet;
 pub fn course_of(source: &Settings, table: &SourceTable) -> Result<Course, DataError> {
     let course = Course::of(source, &table.topic)?;
     table.obstacle.clone().map_or(Ok(course), |obstacle| Err(DataError(obstacle)))
+}
+
+/// Marks the snapshots of which a sink has skipped these records. It must precede the commit of their offsets.
+pub(super) async fn store_rejections(run: &Run, skipped: &[&Origin]) -> klamm_connect_api::Result<()> {
+    notes::catch_up(&run.worker).await?;
+    let board = notes::read(&run.worker);
+
+    for (table, snapshot) in &board.snapshots {
+        let copy = table.in_sink(&run.job.connector);
+        if board.rejections.get(&copy) != Some(&snapshot.id)
+            && skipped.iter().any(|one| snapshot.includes(one))
+        {
+            notes::write(&run.worker, &[(copy, notes::Note::Rejection(snapshot.id.clone()))]).await?;
+        }
+    }
+    Ok(())
 }
 
 /// The sink connectors of the cluster.

@@ -1,11 +1,12 @@
 //! The stored state of resync and verify, among the notes of the offset store.
 //!
 //! The store has no conditional write, so each kind of note has one writer: the REST API, the source's task, or the
-//! sink's task with partition 0. An answer has the id of its question.
+//! sink's task with partition 0. An answer has the id of its question. Any task may write a rejection or a writer,
+//! because all would write the same.
 
 use super::{Consent, marks::Mark};
 use crate::worker::Worker;
-use klamm_connect_api::{Notes, Position, Result, SourceTable};
+use klamm_connect_api::{Notes, Origin, Position, Result, SourceTable};
 use klamm_connect_client::{CopyResync, Verification};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -78,6 +79,12 @@ pub struct Snapshot {
 }
 
 impl Snapshot {
+    pub fn includes(&self, Origin { partition: (topic, index), offset, .. }: &Origin) -> bool {
+        **topic == *self.topic
+            && *offset >= self.from.offset(*index)
+            && self.to.as_ref().is_none_or(|to| *offset < to.offset(*index))
+    }
+
     pub fn is_running(&self) -> bool {
         self.to.is_none() && self.failure.is_none()
     }
@@ -107,6 +114,10 @@ pub enum Note {
     Verification(Verification),
     /// The values that have acted, with the latest at the end.
     Annotations(Vec<String>),
+    /// The sink has skipped a row of the snapshot with this id.
+    Rejection(String),
+    /// The source has sent records as the [writer](SourceTable::writer) that stands in the place of the table.
+    Writer,
 }
 
 impl Note {
@@ -118,6 +129,8 @@ impl Note {
             Self::Repair(_) => "repair",
             Self::Verification(_) => "verification",
             Self::Annotations(_) => "annotations",
+            Self::Rejection(_) => "rejection",
+            Self::Writer => "writer",
         }
     }
 }
@@ -132,6 +145,8 @@ pub struct Board {
     pub repairs: BTreeMap<Place, Repair>,
     verifications: BTreeMap<Place, Verification>,
     pub annotations: BTreeMap<String, Vec<String>>,
+    pub rejections: BTreeMap<Place, String>,
+    pub writers: BTreeSet<Place>,
 }
 
 impl Board {
@@ -143,6 +158,8 @@ impl Board {
             Note::Repair(repair) => drop(self.repairs.insert(place, repair)),
             Note::Verification(report) => drop(self.verifications.insert(place, report)),
             Note::Annotations(values) => drop(self.annotations.insert(place.source, values)),
+            Note::Rejection(id) => drop(self.rejections.insert(place, id)),
+            Note::Writer => _ = self.writers.insert(place),
         }
     }
 
@@ -235,8 +252,8 @@ pub async fn forget(worker: &Worker, connector: &str) -> Result<()> {
 
     let mut removals = Vec::new();
     for (place, note) in parse_all(worker) {
-        let is_fact = matches!(note, Note::Snapshot(_) | Note::Repair(_) | Note::Annotations(_));
-        if !is_fact && (place.source == connector || place.sink == connector) {
+        let is_asked = matches!(note, Note::Request(_) | Note::Consent { .. } | Note::Verification(_));
+        if is_asked && (place.source == connector || place.sink == connector) {
             removals.push((place.key(note.kind()), None));
         }
     }

@@ -7,6 +7,7 @@
 use super::{
     course_of,
     engine::{self, Consent, Doubt, Proof, Scope},
+    neighbours,
     notes::{self, Board, Note, Place, REFRESH_INTERVAL, Repair, Request, Snapshot},
     rows::TableRows,
     site::{self, Target, TaskSite, copies},
@@ -17,7 +18,7 @@ use crate::{
     task::{Subscription, sink::SharedTask},
     worker::Resolved,
 };
-use klamm_connect_api::{CopyTable, Deletes, Direction, Error, Result, SourceTable, TopicPartition};
+use klamm_connect_api::{CopyTable, Deletes, Error, Offsets, Result, SourceTable, TopicPartition};
 use klamm_connect_client::{CopyResync, CopyState, Verification, VerifyState};
 use klamm_connect_core::DataError;
 use klamm_connect_transforms::Course;
@@ -45,6 +46,8 @@ pub struct CopyKeeper<'a> {
     /// The assigned topics, each with true if this task has its partition 0.
     topics: BTreeMap<String, bool>,
     has_work: AtomicBool,
+    /// The position of the task, while there is work.
+    consumed: parking_lot::Mutex<Offsets>,
     rounds: AtomicU64,
     /// The names of the tables that the sink's topics were found to feed.
     tables: parking_lot::Mutex<BTreeMap<Str, String>>,
@@ -75,13 +78,18 @@ impl<'a> CopyKeeper<'a> {
             task,
             topics,
             has_work: AtomicBool::new(false),
+            consumed: Default::default(),
             rounds: AtomicU64::new(0),
             tables: Default::default(),
         }
     }
 
-    pub fn wants_commits(&self) -> bool {
-        self.has_work.load(Relaxed)
+    pub fn wants_commits(&self, consumed: &Offsets) -> bool {
+        let has_work = self.has_work.load(Relaxed);
+        if has_work {
+            self.consumed.lock().clone_from(consumed);
+        }
+        has_work
     }
 
     /// Returns only if the task must restart. It may be dropped whenever it does not hold the task.
@@ -285,7 +293,7 @@ impl<'a> CopyKeeper<'a> {
             return Err(Error::Fatal(format!("the topic {topic} was restored, cut or created again")));
         }
         if is_behind {
-            return Ok(false);
+            return self.flush(topic, &proof.to).await.map(|()| false);
         }
         if notes::read(&self.run.worker).report(copy, &snapshot.id).is_none() {
             repair.report =
@@ -294,6 +302,11 @@ impl<'a> CopyKeeper<'a> {
         }
 
         let (target, scope) = self.survey(copy, &snapshot.table, topic, snapshot.drops_deletes).await?;
+        notes::catch_up(&self.run.worker).await?;
+        if notes::read(&self.run.worker).rejections.get(copy) == Some(&snapshot.id) {
+            return Err(Error::Fatal("errors.tolerance has skipped a row of the snapshot".to_owned()));
+        }
+
         let mut site = TaskSite::new(self.run, self.resolved, self.task, target, is_wanted)?;
         let (report, doubts) =
             engine::repair(&mut site, &scope, &proof, repair.consent).await.map_err(not_skipped)?;
@@ -309,6 +322,19 @@ impl<'a> CopyKeeper<'a> {
         self.clear_notices(topic).await.map(|()| true)
     }
 
+    /// A task that buffers records stores them before a lock. Its own interval could outlast each snapshot.
+    async fn flush(&self, topic: &str, to: &Offsets) -> Result<()> {
+        let is_reading = engine::lag(&self.consumed.lock(), to) > 0;
+        if is_reading || self.task.lock().await.writes_through() {
+            return Ok(());
+        }
+
+        let routed = self.describe(topic).await?.0.topic;
+        let mut task = self.task.lock().await;
+        copies(&mut task)?.lock(&routed, &[]).await?;
+        copies(&mut task)?.delete(&routed, &[]).await
+    }
+
     async fn verify(&self, board: &Board, copy: &Place, request: &Request) -> Result<()> {
         let Ok(_turn) = self.run.worker.resyncs.verifications.try_acquire() else { return Ok(()) };
 
@@ -321,6 +347,7 @@ impl<'a> CopyKeeper<'a> {
 
         // The user has repaired the copy in another way.
         if let (VerifyState::Equal, Some(last)) = (report.state, board.repairs.get(copy))
+            && report.extra == 0
             && last.report.state != CopyState::Done
         {
             let repair = Repair {
@@ -392,12 +419,17 @@ impl<'a> CopyKeeper<'a> {
             Deletes::Unseen => Some(Doubt::Polling),
             Deletes::Skipped(setting) => Some(Doubt::Archive(format!("the source has {setting}"))),
         });
-        if drops_deletes || course.drops_deletes {
+        let worker = &self.run.worker;
+        let settings = &self.resolved.settings;
+        if drops_deletes
+            || course.drops_deletes
+            || neighbours::has_soft_deletes(worker, &copy.source, settings)
+        {
             doubts.push(Doubt::Archive("an SMT drops or rewrites deletes".to_owned()));
         } else if !table.applies_deletes {
             doubts.push(Doubt::Archive("the sink does not apply deletes".to_owned()));
         }
-        if topics.len() > 1 || self.has_other_source(&copy.source, topic) {
+        if topics.len() > 1 || neighbours::has_other_writer(worker, copy, settings, &topics) {
             doubts.push(Doubt::OtherWriters);
         }
 
@@ -410,8 +442,16 @@ impl<'a> CopyKeeper<'a> {
         }
 
         let rows_max = self.run.worker.memory.work_bytes() / WORK_BYTES_PER_ROW;
-        let target = Target { topics, routed: course.topic, table, writer: source.writer.clone() };
-        Ok((target, Scope { topic: topic.into(), writer: source.writer.clone(), doubts, rows_max }))
+        let writer = source.writer.clone();
+        let former_writers = neighbours::former_writers(worker);
+        let scope = Scope {
+            topic: topic.into(),
+            writer: writer.clone(),
+            former_writers: former_writers.clone(),
+            doubts,
+            rows_max,
+        };
+        Ok((Target { topics, routed: course.topic, table, writer, former_writers }, scope))
     }
 
     /// Returns `topic`, and the other topics that the sink writes to the same table.
@@ -436,17 +476,6 @@ impl<'a> CopyKeeper<'a> {
             }
         }
         Ok(feeders)
-    }
-
-    fn has_other_source(&self, source: &str, topic: &str) -> bool {
-        let worker = &self.run.worker;
-        let connectors = worker.configs.read().connectors().clone();
-
-        connectors.iter().any(|(name, config)| {
-            name != source
-                && worker.plugins.of(config).is_ok_and(|plugin| plugin.about().direction == Direction::Source)
-                && worker.statuses.read().topics.get(name).is_some_and(|topics| topics.contains(topic))
-        })
     }
 
     async fn clear_notices(&self, topic: &str) -> Result<()> {

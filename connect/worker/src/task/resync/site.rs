@@ -22,7 +22,7 @@ use klamm_connect_core::evolution::{COLUMNS_HEADER, writer_of};
 use klamm_records::Record;
 use klamm_sdk::{Cluster, Fetched, Reader, ReaderSettings};
 use klamm_types::{Offset, PartitionIndex, Str};
-use std::{sync::Arc, time::Duration};
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
 use tokio::{
     sync::MutexGuard,
     time::{Instant, sleep},
@@ -57,6 +57,7 @@ pub struct Target {
     pub routed: String,
     pub table: CopyTable,
     pub writer: Option<String>,
+    pub former_writers: BTreeSet<String>,
 }
 
 pub struct TaskSite<'a> {
@@ -126,6 +127,7 @@ impl Target {
         match header.and_then(|header| writer_of(header.value.as_ref()?)) {
             None => Author::Unknown,
             writer if writer == self.writer => Author::Source,
+            Some(writer) if self.former_writers.contains(&writer) => Author::Former,
             Some(_) => Author::Other,
         }
     }

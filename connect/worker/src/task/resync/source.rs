@@ -13,8 +13,9 @@ use crate::{
     retry::{BROKERS, retry},
     worker::Resolved,
 };
-use klamm_connect_api::{Result, SnapshotEvent, SourceTask};
+use klamm_connect_api::{Result, SnapshotEvent, SourceRecord, SourceTask};
 use klamm_connect_client::{CopyState, VerifyState};
+use klamm_connect_core::evolution::{COLUMNS_HEADER, header_text, writer_of};
 use klamm_connect_transforms::Course;
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -29,6 +30,8 @@ pub struct SnapshotKeeper<'a> {
     known: BTreeMap<String, String>,
     /// The ids of the clean comparisons that precede this task, or that have cleared notices.
     spent: BTreeSet<String>,
+    /// The topics, before the transformations, whose writer is stored.
+    signed: BTreeSet<Arc<str>>,
     look_at: Instant,
 }
 
@@ -39,7 +42,14 @@ impl<'a> SnapshotKeeper<'a> {
         let spent =
             board.requests.keys().filter_map(|copy| Some(board.verification(copy)?.id.clone())).collect();
 
-        Ok(Self { run, resolved, known: BTreeMap::new(), spent, look_at: Instant::now() })
+        Ok(Self {
+            run,
+            resolved,
+            known: BTreeMap::new(),
+            spent,
+            signed: BTreeSet::new(),
+            look_at: Instant::now(),
+        })
     }
 
     pub fn before_poll(&mut self, task: &mut dyn SourceTask) {
@@ -89,6 +99,26 @@ impl<'a> SnapshotKeeper<'a> {
     fn clear_drift(&self, table: &str, topic: &str) {
         self.resolved.context.remarks.clear_drift(table);
         self.resolved.context.remarks.clear_drift(topic);
+    }
+
+    /// A writer is a hash, so only its note tells later whether its connector still exists.
+    pub async fn store_writers(&mut self, records: &[SourceRecord]) -> Result<()> {
+        let mut news = Vec::new();
+        for SourceRecord { record, .. } in records {
+            if !self.signed.contains(&record.topic)
+                && let Some(header) = header_text(&record.headers, COLUMNS_HEADER)
+                && let Some(writer) = writer_of(header.as_bytes())
+            {
+                self.signed.insert(record.topic.clone());
+                news.push((Place::new(&self.run.job.connector, &writer), Note::Writer));
+            }
+        }
+
+        news.retain(|(place, _)| !notes::read(&self.run.worker).writers.contains(place));
+        if news.is_empty() {
+            return Ok(());
+        }
+        retry!(self.run, BROKERS, notes::write(&self.run.worker, &news))
     }
 
     pub async fn before_send(&mut self, events: &[SnapshotEvent]) -> Result<()> {

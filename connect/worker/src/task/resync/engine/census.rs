@@ -8,10 +8,11 @@
 
 use super::{
     Author, BATCH_ROWS, Doubt, POLL_INTERVAL, SAMPLE_KEYS, Scope, Site, Spans, await_sink, between,
-    fingerprints::Fingerprints, offset_of, read_ends, shorten,
+    fingerprints::Fingerprints, history::History, offset_of, read_ends, shorten,
 };
 use crate::bugs::Bug;
-use klamm_connect_api::{Depth, Error, Lookup, Offsets, Result, RowId, StoredRow};
+use klamm_connect_api::{Depth, Error, Lookup, Offsets, Result, RowId, SinkRecord, StoredRow};
+use klamm_connect_core::Value;
 use std::collections::BTreeSet;
 use tokio::time::sleep;
 
@@ -34,9 +35,7 @@ pub struct Census<'a> {
 
     has_read_history: bool,
     is_shared: bool,
-    /// Unconfirmed rows, by the authors of their records.
-    of_source: Fingerprints,
-    of_others: Fingerprints,
+    history: History,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -54,7 +53,16 @@ pub struct Surplus {
     pub foreign: u64,
     pub deleted: u64,
     pub sample: Vec<String>,
+    /// Those of `rows` whose delete is in the topic.
+    pub archived: u64,
     has_unknown: bool,
+    has_former: bool,
+    has_stranger: bool,
+}
+
+/// ExtractNewRecordState can rewrite a delete to a row with this mark.
+fn is_soft_delete(SinkRecord { record, .. }: &SinkRecord) -> bool {
+    matches!(record.value.value.field("__deleted"), Some(Value::String(mark)) if mark == "true")
 }
 
 impl<'a> Census<'a> {
@@ -70,8 +78,7 @@ impl<'a> Census<'a> {
             upserts: 0,
             has_read_history: false,
             is_shared: scope.doubts.contains(&Doubt::OtherWriters),
-            of_source: Fingerprints::default(),
-            of_others: Fingerprints::default(),
+            history: History::default(),
         }
     }
 
@@ -80,8 +87,7 @@ impl<'a> Census<'a> {
     }
 
     pub fn check_memory(&self) -> Result<()> {
-        let sets = [&self.confirmed, &self.missing, &self.of_source, &self.of_others];
-        if sets.iter().map(|set| set.count()).sum::<usize>() > self.scope.rows_max {
+        if self.confirmed.count() + self.missing.count() + self.history.count() > self.scope.rows_max {
             let most = self.scope.rows_max;
             return Err(Error::Fatal(format!("the worker's memory limit allows only {most} rows")));
         }
@@ -111,6 +117,9 @@ impl<'a> Census<'a> {
         if surplus.has_unknown && !doubts.contains(&Doubt::Polling) {
             doubts.push(Doubt::UnknownRows);
         }
+        doubts.extend(surplus.has_stranger.then_some(Doubt::NeverInTopic));
+        doubts.extend(surplus.has_former.then_some(Doubt::FormerWriter));
+        doubts.extend((surplus.archived > 0).then_some(Doubt::ArchivedRows));
         doubts
     }
 
@@ -151,8 +160,9 @@ impl<'a> Census<'a> {
                     let (topic, partition) = &record.origin.partition;
                     unreadable = Some(format!("offset {} of {topic}-{partition}", record.origin.offset));
                 }
-                self.note(lookup, author, stretch);
+                self.note(record, lookup, author, stretch);
             }
+            self.history.is_complete &= unreadable.is_none();
             if stretch == Stretch::Committed && self.unreadable.is_none() {
                 self.unreadable = unreadable;
             }
@@ -160,6 +170,7 @@ impl<'a> Census<'a> {
         }
 
         for (partition, span) in site.bounds().await? {
+            self.history.is_complete &= span.start == 0;
             let has_expired = span.start > offset_of(&self.position, &partition);
             if has_expired && partition.0 == self.scope.topic && !Bug::IgnoreExpiry.is_active() {
                 return Err(Error::Fatal(format!("the records of {} have expired too soon", partition.0)));
@@ -168,20 +179,24 @@ impl<'a> Census<'a> {
         Ok(())
     }
 
-    fn note(&mut self, lookup: Lookup, author: Author, stretch: Stretch) {
+    fn note(&mut self, record: &SinkRecord, lookup: Lookup, author: Author, stretch: Stretch) {
         let confirms = stretch != Stretch::History && author != Author::Other;
         self.upserts += u64::from(confirms && matches!(lookup, Lookup::Upsert { .. }));
 
         match lookup {
             Lookup::Upsert { row: Some(row), .. } if confirms => self.confirmed.insert(&row),
             Lookup::Upsert { row: Some(row), .. } if self.confirmed.contains(&row) => {}
-            Lookup::Upsert { row: Some(row), .. } => {
+            Lookup::Upsert { key, row: Some(row), .. } => {
                 self.is_shared |= author == Author::Other;
-                match author {
-                    Author::Source => self.of_source.insert(&row),
-                    Author::Other => self.of_others.insert(&row),
-                    Author::Unknown => {}
+                self.history.note_write(&row, &key, author);
+                if is_soft_delete(record) {
+                    self.history.note_delete(&row, &key);
                 }
+            }
+            Lookup::Delete { key, row: Some(row) }
+                if stretch == Stretch::History && !self.confirmed.contains(&row) =>
+            {
+                self.history.note_delete(&row, &key);
             }
             _ if stretch == Stretch::History => {}
             Lookup::Upsert { key, .. } if confirms && stretch == Stretch::Committed => {
@@ -194,14 +209,28 @@ impl<'a> Census<'a> {
     }
 
     fn is_foreign(&self, row: &StoredRow) -> bool {
-        self.of_others.contains(&row.id) || (row.writer.is_some() && row.writer != self.scope.writer)
+        self.history.has_written(Author::Other, &row.id)
+            || (row.writer.is_some() && row.writer != self.scope.writer && !self.is_former(row))
+    }
+
+    fn is_former(&self, row: &StoredRow) -> bool {
+        let has_written = |author| self.history.has_written(author, &row.id);
+        match &row.writer {
+            Some(writer) => self.scope.former_writers.contains(writer),
+            None => has_written(Author::Former) && !has_written(Author::Source),
+        }
     }
 
     /// In a table that others are known to write to, not even consent makes an unknown row the source's.
     fn author_of(&self, row: &StoredRow) -> Author {
         if self.is_foreign(row) {
             Author::Other
-        } else if row.writer.is_some() || self.of_source.contains(&row.id) || Bug::ClaimAllRows.is_active() {
+        } else if self.is_former(row) {
+            Author::Former
+        } else if row.writer.is_some()
+            || self.history.has_written(Author::Source, &row.id)
+            || Bug::ClaimAllRows.is_active()
+        {
             Author::Source
         } else if self.is_shared {
             Author::Other
@@ -238,6 +267,7 @@ impl<'a> Census<'a> {
 
                 if doomed.is_empty() && !self.has_read_history && rows.iter().any(|row| row.writer.is_none())
                 {
+                    self.history.is_complete = true;
                     self.read(site, between(&Offsets::new(), &self.from), Stretch::History).await?;
                     self.has_read_history = true;
                     // The history finds no author for a row that a record has deleted meanwhile.
@@ -262,6 +292,9 @@ impl<'a> Census<'a> {
             surplus.rows += 1;
             surplus.deleted += u64::from(doomed.contains(&author));
             surplus.has_unknown |= author == Author::Unknown;
+            surplus.has_stranger |= author == Author::Unknown && self.history.never_had(&row.id);
+            surplus.has_former |= author == Author::Former;
+            surplus.archived += u64::from(self.history.is_archived(&row.id));
             if surplus.sample.len() < SAMPLE_KEYS {
                 surplus.sample.push(shorten(&row.key));
             }

@@ -21,6 +21,9 @@ pub enum Doubt {
     OtherDatabase,
     EmptyTable,
     KeptBefore,
+    ArchivedRows,
+    FormerWriter,
+    NeverInTopic,
     Polling,
     UnknownRows,
 }
@@ -40,6 +43,9 @@ impl fmt::Display for Doubt {
             Self::OtherDatabase => "the source's database or table may have been replaced or truncated",
             Self::EmptyTable => "the source's table is empty",
             Self::KeptBefore => "an earlier resync has kept rows",
+            Self::ArchivedRows => "the copy has kept rows whose deletes are in the topic",
+            Self::FormerWriter => "a deleted connector wrote some of the rows",
+            Self::NeverInTopic => "some rows were never in the topic, so the table may have another writer",
             Self::Polling => "a polling source never sends deletes",
             Self::UnknownRows => "the topic does not show that this source wrote them",
         })

@@ -4,6 +4,7 @@
 mod census;
 mod consent;
 mod fingerprints;
+mod history;
 mod repair;
 #[cfg(test)]
 mod simulation;
@@ -16,7 +17,12 @@ pub use verify::verify;
 use klamm_connect_api::{
     Depth, Error, Lookup, Offsets, Page, Result, RowId, SinkRecord, StoredRow, TopicPartition, async_trait,
 };
-use std::{collections::BTreeMap, ops::Range, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    ops::Range,
+    sync::Arc,
+    time::Duration,
+};
 use tokio::time::{Instant, sleep};
 
 /// The most rows or records in one call of a copy.
@@ -35,6 +41,7 @@ pub type Spans = BTreeMap<TopicPartition, Range<i64>>;
 pub struct Scope {
     pub topic: Arc<str>,
     pub writer: Option<String>,
+    pub former_writers: BTreeSet<String>,
     /// Those that the settings and earlier resyncs give.
     pub doubts: Vec<Doubt>,
     /// The memory suffices for this number of rows.
@@ -42,9 +49,11 @@ pub struct Scope {
 }
 
 /// The writer of a record, as its header or its topic proves it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Author {
     Source,
+    /// A deleted connector. It may have been this source under another name, or a shard.
+    Former,
     Other,
     Unknown,
 }

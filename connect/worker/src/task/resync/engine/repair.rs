@@ -44,8 +44,11 @@ pub async fn repair(
         return Ok((CopyResync { state, reasons, ..report }, doubts));
     }
 
-    let doomed: &[Author] =
-        if consent.is_some() { &[Author::Source, Author::Unknown] } else { &[Author::Source] };
+    let doomed: &[Author] = match consent {
+        Some(Consent::Delete) => &[Author::Source, Author::Unknown, Author::Former],
+        Some(_) => &[Author::Source, Author::Unknown],
+        None => &[Author::Source],
+    };
     report.deleted = census.sweep(site, doomed).await?.deleted;
     Ok((report, Vec::new()))
 }

@@ -259,7 +259,13 @@ impl SourceRows for Handle<'_> {
 }
 
 fn scope() -> Scope {
-    Scope { topic: TOPIC.into(), writer: None, doubts: Vec::new(), rows_max: 1000 }
+    Scope {
+        topic: TOPIC.into(),
+        writer: None,
+        former_writers: BTreeSet::new(),
+        doubts: Vec::new(),
+        rows_max: 1000,
+    }
 }
 
 fn require(holds: bool, claim: &str) -> Result<()> {
@@ -374,5 +380,30 @@ async fn only_a_cascade_empties_a_copy_without_consent() {
 
         assert_eq!(repair_through_kills(&world, &proof, None).await, Ok(state));
         assert_eq!(world.lock().copy.is_empty(), may_be_empty);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_row_that_is_probably_wanted_needs_full_consent() {
+    let change = |value, author| Some(Change { key: STRANGER, value, author });
+
+    for (last, start, state) in [
+        (None, 0, CopyState::Waiting),
+        (None, 1, CopyState::Done),
+        (change(Some(0), Author::Unknown), 0, CopyState::Done),
+        (change(Some(0), Author::Former), 0, CopyState::Waiting),
+        (change(None, Author::Source), 0, CopyState::Waiting),
+    ] {
+        let mut world = World::new(0);
+        last.into_iter().for_each(|change| world.publish(change));
+        let proof = world.snapshot();
+        world.copy.insert(STRANGER, 0);
+        world.partitions[0].start = start;
+        let world = Mutex::new(world);
+
+        for (consent, state) in [(Consent::DeleteUnknown, state), (Consent::Delete, CopyState::Done)] {
+            assert_eq!(repair_through_kills(&world, &proof, Some(consent)).await, Ok(state));
+            assert_eq!(world.lock().copy.contains_key(&STRANGER), state == CopyState::Waiting);
+        }
     }
 }

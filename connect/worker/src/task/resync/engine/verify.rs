@@ -37,6 +37,7 @@ struct Comparison<'a> {
     /// The ends of the topics before the present suspects were read.
     mark: Offsets,
     is_polling: bool,
+    is_archive: bool,
     /// The start of the key range of each present suspect.
     ranges: BTreeMap<String, Option<String>>,
     report: Verification,
@@ -58,6 +59,7 @@ pub async fn verify(
         census,
         mark,
         is_polling: scope.doubts.contains(&Doubt::Polling),
+        is_archive: scope.doubts.iter().any(|doubt| matches!(doubt, Doubt::Archive(_))),
         ranges: BTreeMap::new(),
         report: Verification::default(),
     };
@@ -232,6 +234,9 @@ impl Comparison<'_> {
             doubts.extend((self.report.rows == 0).then_some(Doubt::EmptyTable));
             self.report.reasons =
                 doubts.iter().filter(|one| one.is_grave()).map(ToString::to_string).collect();
+        }
+        if self.is_archive && surplus.archived == surplus.rows {
+            return Ok(());
         }
 
         let extra = |key| Difference { kind: DifferenceKind::Extra, key, columns: Vec::new() };
