@@ -44,8 +44,9 @@ pub fn number(
                 continue;
             }
 
+            let is_guess = !is_known && !is_next_behind;
             let rivals =
-                kept.iter().filter(|one| !is_known && one.1.type_oid == cell.type_oid && !is_listed(one));
+                kept.iter().filter(|one| is_guess && one.1.type_oid == cell.type_oid && !is_listed(one));
             numbering.doubtful.extend(rivals.map(|(_, attribute)| attribute.name.clone()));
         }
 
