@@ -200,7 +200,7 @@ def test_each_value_of_the_annotation_acts_once(tmp_path, shop):
 @pytest.mark.long
 def test_a_row_that_the_sink_rejects_fails_the_resync(tmp_path, cluster, shop):
     shop.copies = [shop.jdbc]
-    shop.jdbc.connector["errors.tolerance"] = "all"
+    shop.jdbc.connector |= {"errors.tolerance": "all", "errors.log.enable": True}
     worker = shop.start(tmp_path / "worker", cluster)
     shop.database.query(f"alter table {shop.jdbc.name} add constraint cheap check (price < 500)")
     shop.change_silently("delete from orders where id = 1; update orders set price = 500 where id = 2")
