@@ -362,6 +362,22 @@ spec:
                 - attempts
                 - lastTime
                 type: object
+              resync:
+                description: Resyncs of a source's tables.
+                nullable: true
+                properties:
+                  observed:
+                    description: Last value of the annotation klamm.dev/resync that the workers have accepted.
+                    nullable: true
+                    type: string
+                  tables:
+                    description: Name, resync id and progress of up to 20 tables. Those that are done come last.
+                    items:
+                      type: string
+                    type: array
+                required:
+                - tables
+                type: object
               runningTasks:
                 description: Tasks that run, for example 2/3.
                 nullable: true

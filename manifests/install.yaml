@@ -104,7 +104,7 @@ spec:
                     description: Principals with all permissions, for example `User:admin`.
                     items:
                       maxLength: 512
-                      pattern: ^User:[^;]*$
+                      pattern: ^(User|Group):[^;]*$
                       type: string
                     maxItems: 64
                     nullable: true
@@ -583,6 +583,60 @@ spec:
                         type: object
                         x-kubernetes-preserve-unknown-fields: true
                     type: object
+                  oauth:
+                    description: >-
+                      Client credentials of the workers. They then use a listener with the
+                      authentication oauth.
+                    nullable: true
+                    properties:
+                      clientId:
+                        description: Id of the client.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                      clientSecretRef:
+                        description: Secret of the client. A new value restarts the workers.
+                        properties:
+                          key:
+                            description: >-
+                              Key of the value, which is text of at most 64 KiB. A line break at its end is
+                              ignored.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                          name:
+                            description: Name of the Secret.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                        required:
+                        - key
+                        - name
+                        type: object
+                      scope:
+                        description: "Scopes to request, separated by spaces. Default: none."
+                        maxLength: 2048
+                        minLength: 1
+                        nullable: true
+                        type: string
+                      tokenUrl:
+                        description: URL of the token endpoint.
+                        maxLength: 2048
+                        minLength: 1
+                        type: string
+                      username:
+                        description: >-
+                          User name that the brokers find in the client's tokens. The operator grants the
+                          workers' ACLs to it.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                    required:
+                    - clientId
+                    - clientSecretRef
+                    - tokenUrl
+                    - username
+                    type: object
                   plugins:
                     description: >-
                       Connectors, converters and single message transforms (SMTs), in addition to
@@ -965,6 +1019,60 @@ spec:
                     maxLength: 11
                     nullable: true
                     type: string
+                  oidc:
+                    description: >-
+                      Single sign-on with OpenID Connect. The console then uses a listener with the
+                      authentication oauth.
+                    nullable: true
+                    properties:
+                      clientId:
+                        description: Id of the client.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                      clientSecretRef:
+                        description: "Secret of the client. The pod reads it when it starts. Default: none, for a public client."
+                        nullable: true
+                        properties:
+                          key:
+                            description: >-
+                              Key of the value, which is text of at most 64 KiB. A line break at its end is
+                              ignored.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                          name:
+                            description: Name of the Secret.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                        required:
+                        - key
+                        - name
+                        type: object
+                      issuerUrl:
+                        description: URL of the issuer, such as `https://login.example.com/realms/shop`.
+                        maxLength: 2048
+                        minLength: 1
+                        type: string
+                      publicUrl:
+                        description: |-
+                          URL at which people open the console. Default: the first of `hosts` with HTTPS, or else
+                          `http://localhost:3030`.
+                        maxLength: 2048
+                        minLength: 1
+                        nullable: true
+                        type: string
+                      scope:
+                        description: "Scopes to request beside openid, separated by spaces. Default: profile."
+                        maxLength: 2048
+                        minLength: 1
+                        nullable: true
+                        type: string
+                    required:
+                    - clientId
+                    - issuerUrl
+                    type: object
                   readOnly:
                     description: "Refuses all changes, whatever the user may do. Default: false."
                     nullable: true
@@ -3861,6 +3969,22 @@ spec:
                 required:
                 - attempts
                 - lastTime
+                type: object
+              resync:
+                description: Resyncs of a source's tables.
+                nullable: true
+                properties:
+                  observed:
+                    description: Last value of the annotation klamm.dev/resync that the workers have accepted.
+                    nullable: true
+                    type: string
+                  tables:
+                    description: Name, resync id and progress of up to 20 tables. Those that are done come last.
+                    items:
+                      type: string
+                    type: array
+                required:
+                - tables
                 type: object
               runningTasks:
                 description: Tasks that run, for example 2/3.

@@ -106,6 +106,15 @@ spec:
         summary: "Partitions are offline until they are copied from the bucket"
         description: "Their producers and consumers wait."
         runbook: "`klamm doctor` shows the progress or the error. Repair the bucket, or give up the records (docs/guides/bucket-protection.md, section when-the-last-replica-loses-its-disk)."
+    - alert: KlammOAuthKeysMissing
+      expr: "klamm_health{check=\"oauth-keys\",severity=\"critical\"} == 1"
+      for: 1m
+      labels:
+        severity: critical
+      annotations:
+        summary: "The keys of the OAuth issuer cannot be read"
+        description: "A broker refuses each token that is signed with a key that it does not have."
+        runbook: "`klamm doctor` and the log have the error. Make `sasl.oauthbearer.jwks.endpoint.url` reachable from the broker, which keeps trying."
     - alert: KlammPartitionsDamaged
       expr: "klamm_partitions_damaged > 0"
       for: 1m
@@ -493,6 +502,24 @@ spec:
         summary: "A broker has repaired corrupt segments"
         description: "Damaged segments that were repaired. The rate is {{ $value | humanize }} per second."
         runbook: "Check its disk: damage (docs/guides/damage.md)."
+    - alert: KlammOAuthIssuerUnchecked
+      expr: "klamm_health{check=\"oauth-issuer\",severity=\"warning\"} == 1"
+      for: 15m
+      labels:
+        severity: warning
+      annotations:
+        summary: "An OAuth listener accepts any issuer"
+        description: "If the provider signs the tokens of other tenants with the same keys, they can log in as any user."
+        runbook: "Set the expected issuer (docs/guides/authentication.md, section oauth), and restart the broker."
+    - alert: KlammOAuthKeysStale
+      expr: "klamm_health{check=\"oauth-keys\",severity=\"warning\"} == 1"
+      for: 15m
+      labels:
+        severity: warning
+      annotations:
+        summary: "The keys of the OAuth issuer cannot be read"
+        description: "A broker refuses each token that is signed with a key that it does not have."
+        runbook: "Proceed as for `KlammOAuthKeysMissing`. Restart no broker until then: it would lose its keys."
     - alert: KlammOperatorDown
       expr: "up == 0 and on (job) last_over_time(klamm_operator_leading[1d])"
       for: 5m
@@ -574,6 +601,15 @@ spec:
         summary: "The cluster lacks records of its restore"
         description: "Consumers do not get all records of the restore point that was asked for."
         runbook: "`klamm cluster restore-status` names the cause. Restore again (docs/guides/backup.md, section large-restores), or accept the result by removing `klamm.restore.url`."
+    - alert: KlammRestoreRevivedAccess
+      expr: "klamm_health{check=\"restore-revived-access\",severity=\"warning\"} == 1"
+      for: 1m
+      labels:
+        severity: warning
+      annotations:
+        summary: "A restore has brought revoked access back"
+        description: "A leaked password or token works again, or a user has a permission that was taken away."
+        runbook: "`klamm cluster restore-status` lists them. Revoke or confirm (docs/guides/security.md, section after-a-restore) each."
     - alert: KlammSpreadLost
       expr: "klamm_operator_spread_lost > 0"
       for: 20m
@@ -664,3 +700,12 @@ spec:
         summary: "A worker of Kafka Connect does not answer"
         description: "If it has stopped, its connectors and tables get no further."
         runbook: "Read the worker's last log, and on Kubernetes `status.connect` of the Cluster. If the worker runs, check the network path to it."
+    - alert: KlammWorkerOpen
+      expr: "klamm_health{check=\"worker-open\",severity=\"warning\"} == 1"
+      for: 15m
+      labels:
+        severity: warning
+      annotations:
+        summary: "A Connect worker of a secured cluster has no authentication"
+        description: "Whoever reaches its REST API reads the connectors' passwords, and uses Kafka as the worker's user."
+        runbook: "Secure the REST API (docs/guides/worker-security.md), or accept an open one with `klamm.rest.authentication=none`."
