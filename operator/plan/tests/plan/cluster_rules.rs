@@ -101,6 +101,7 @@ fn examples(path: &str) -> Option<Vec<Value>> {
         (_, "size" | "maxSize") => json!(["20Gi"]),
         (_, "soak" | "history" | "replaceOnDrainAfter") => json!(["1s"]),
         (_, "url") => json!(["s3://acme/other"]),
+        (_, "issuerUrl" | "publicUrl") => json!(["https://login.example", "login.example"]),
         (_, "time") => json!(["2027-01-31T09:30:00Z"]),
         (_, "endpoint") => json!(["http://collector.example:4317"]),
         (_, "loadBalancerSourceRanges") => json!([["192.0.2.0/24"], ["192.0.2.1"]]),
@@ -128,6 +129,9 @@ fn prepare(spec: &mut Value, path: &str) {
         listener["type"] = json!("nodeport");
     } else if path.contains("advertised.brokers") {
         listener["advertised"]["brokers"] = json!([{"id": 1, "host": "one.example"}]);
+    } else if path.starts_with("console.oidc.") {
+        listener["authentication"] = json!({"type": "oauth"});
+        spec["config"]["sasl.oauthbearer.jwks.endpoint.url"] = json!("https://login.example/keys");
     }
 }
 

@@ -123,7 +123,10 @@ fn a_second_pool_changes_only_the_permissions_of_the_first() {
     let changes = plan(&observed);
     let changed =
         changes.apply.iter().filter(|one| observed.objects.contains_key(&(one.kind, one.name.clone())));
-    assert_eq!((Vec::from_iter(changed.map(|one| one.kind)), changes.steps), (vec![Kind::User], vec![]));
+
+    // The shared Secret gets the token for the native workers' REST API.
+    assert_eq!(Vec::from_iter(changed.map(|one| one.kind)), [Kind::Secret, Kind::User]);
+    assert_eq!(changes.steps, vec![]);
     check_ready(settle(&mut observed), "Starting", "0 of 1 native workers");
     assert!(object(&observed, Kind::User).to_string().contains("orders-connect-native-configs"));
 }
