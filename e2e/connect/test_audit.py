@@ -229,6 +229,7 @@ def test_browsing_causes_no_denial(tmp_path):
     for resource in ("--topic orders", "--cluster"):
         cluster.run(f"acls add --allow-principal bob {resource} --operation Describe")
         assert "orders" in run("topics")
+        assert "orders" in run("topics describe orders")
         assert ("other" in run("groups")) == (resource == "--cluster")
         assert "lacks the permission" in run("doctor -o json")
 

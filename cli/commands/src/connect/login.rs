@@ -14,7 +14,7 @@ pub fn client(url: &str, connection: &Connection) -> anyhow::Result<Client> {
     });
     let login: Login = match login {
         Ok(login) => worker_login(login),
-        Err(reason) => Arc::new(move || Box::pin(std::future::ready(Err(Error::Login(reason.clone()))))),
+        Err(reason) => withheld_login(reason),
     };
     Ok(Client::at(&complete_url(url)).context("--url")?.with_login(Some(login)))
 }
@@ -22,6 +22,11 @@ pub fn client(url: &str, connection: &Connection) -> anyhow::Result<Client> {
 pub fn complete_url(url: &str) -> String {
     let url = url.trim_end_matches('/');
     if url.contains("://") { url.to_owned() } else { format!("http://{url}") }
+}
+
+/// Fails with `reason` if a worker asks for credentials.
+pub fn withheld_login(reason: String) -> Login {
+    Arc::new(move || Box::pin(std::future::ready(Err(Error::Login(reason.clone())))))
 }
 
 pub fn worker_login(login: klamm_client::Login) -> Login {

@@ -18,7 +18,7 @@ mod verify;
 mod worker;
 
 pub use choice::needs_java;
-pub use login::{client, worker_login};
+pub use login::{client, withheld_login, worker_login};
 
 use crate::{connection::Connection, output::Format};
 use anyhow::ensure;

@@ -1,7 +1,7 @@
 //! The workers of Kafka Connect whose connectors count for the health.
 
 use crate::{
-    connect::worker_login,
+    connect::{withheld_login, worker_login},
     up::{WorkerAddress, workers_of},
 };
 use anyhow::Context;
@@ -9,6 +9,7 @@ use clap::Args;
 use klamm_advice::State;
 use klamm_connect_client::Client;
 use klamm_console::{OPTIONAL_CONNECT_MAX, Worker};
+use klamm_observer::Rights;
 use klamm_sdk::Cluster;
 use std::path::PathBuf;
 
@@ -42,11 +43,17 @@ impl Workers {
         let optional = self.connect_if_up.iter().map(|url| url.trim()).filter(|url| !url.is_empty());
         addresses.extend(optional.map(|url| WorkerAddress { url: url.to_owned(), is_expected: false }));
 
+        // A secured worker would record a denial. An open one answers without the login.
+        let mut login = cluster.login().cloned().map(worker_login);
+        if login.is_some() && !addresses.is_empty() && !Rights::on_cluster(cluster).await.may_describe() {
+            login = Some(withheld_login("the user needs the permission Describe on the cluster".to_owned()));
+        }
+
         let mut workers = Vec::new();
         for WorkerAddress { url, is_expected } in addresses {
             let url = if url.contains("://") { url } else { format!("http://{url}") };
             let client = Client::at_within(&url, (!is_expected).then_some(OPTIONAL_CONNECT_MAX));
-            let client = client.context("--connect")?.with_login(cluster.login().cloned().map(worker_login));
+            let client = client.context("--connect")?.with_login(login.clone());
             // The worker decides who may read its errors.
             workers.push(Worker { client, is_expected, shows_details: true });
         }

@@ -6,7 +6,10 @@ use crate::{
     output::{self, Colour, Format},
 };
 use clap::Args;
-use klamm_sdk::{Cluster, ConfigResource, ConfigSource, Partition, Topic};
+use klamm_client::ClientError;
+use klamm_observer::Rights;
+use klamm_sdk::{Cluster, ConfigEntry, ConfigResource, ConfigSource, Partition, Topic};
+use klamm_types::Str;
 use serde_json::Value;
 
 const SUMMARY: [&str; 6] = ["TOPIC", "PARTITIONS", "REPLICAS", "OFFLINE", "UNDER-REPLICATED", "ID"];
@@ -116,7 +119,7 @@ async fn describe(
     };
     let details: Vec<_> = topic.partitions.iter().map(row).collect();
     // A user who may read a topic need not have the right to see its settings.
-    let entries = match cluster.configs(&ConfigResource::Topic(topic.name.clone())).await {
+    let entries = match read_settings(cluster, &topic.name).await {
         Err(error) if error.code() == Some(klamm_protocol::ErrorCode::TopicAuthorizationFailed) => {
             output::progress(format_args!("The settings are left out: {error}"));
             Vec::new()
@@ -139,4 +142,20 @@ async fn describe(
     output::line("")?;
     output::rows_in_colour(format, &DETAILS, &details, |index| colour(&topic.partitions[index..=index]))?;
     Ok(None)
+}
+
+/// Sends no request that would be a denial in the audit log.
+async fn read_settings(cluster: &Cluster, topic: &Str) -> Result<Vec<ConfigEntry>, ClientError> {
+    let mut readable = vec![topic.clone()];
+    Rights::on_cluster(cluster).await.retain_readable_settings(cluster, &mut readable).await;
+    if readable.is_empty() {
+        let code = klamm_protocol::ErrorCode::TopicAuthorizationFailed;
+        return Err(ClientError::Refused {
+            what: format!("read the settings of {topic}"),
+            code,
+            message: None,
+        });
+    }
+
+    cluster.configs(&ConfigResource::Topic(topic.clone())).await
 }

@@ -29,7 +29,7 @@ impl Rights {
         self.0 < 0 || self.0 & (1 << operation.code()) != 0
     }
 
-    pub(crate) fn may_describe(self) -> bool {
+    pub fn may_describe(self) -> bool {
         self.allow(Operation::Describe)
     }
 
@@ -50,7 +50,7 @@ impl Rights {
     }
 
     /// Removes the topics whose settings the user may not read.
-    pub(crate) async fn retain_readable_settings(self, cluster: &Cluster, topics: &mut Vec<Str>) {
+    pub async fn retain_readable_settings(self, cluster: &Cluster, topics: &mut Vec<Str>) {
         if self.is_unrestricted() || topics.is_empty() {
             return;
         }
