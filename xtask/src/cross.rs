@@ -81,10 +81,9 @@ pub fn test_arm64() -> Result<()> {
     );
     shell::fetch(shell::command("rustup").args(["target", "add", ARM64]))?;
 
-    let mut cargo = shell::cargo();
-    cargo.env("CARGO_TARGET_AARCH64_UNKNOWN_LINUX_GNU_LINKER", ARM64_COMPILER);
+    let linker = ("CARGO_TARGET_AARCH64_UNKNOWN_LINUX_GNU_LINKER", ARM64_COMPILER);
     let names: Vec<&str> = programs::ALL.into_iter().chain([programs::OPERATOR]).collect();
-    let built = programs::build_static(&names, Profile::Quick, ARM64, cargo)?;
+    let built = programs::build_static(&names, Profile::Quick, ARM64, &[linker])?;
 
     shell::run(shell::command("qemu-aarch64").arg(built.join(programs::OPERATOR)).arg("--help"))?;
     shell::run(shell::command("e2e/installation/pass-record.sh").arg(built).arg("qemu-aarch64"))

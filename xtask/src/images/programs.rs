@@ -21,7 +21,7 @@ pub fn build(names: &[&str], profile: Profile) -> Result<PathBuf> {
         shell::build(&targets)?;
         shell::target().join(profile.folder())
     } else {
-        build_static(names, profile, &target_triple(), shell::cargo())?
+        build_static(names, profile, &target_triple(), &[])?
     };
 
     let programs = shell::root().join("dist").join(architecture());
@@ -49,7 +49,12 @@ pub fn build_with(broker: Option<&Path>, names: &[&str], profile: Profile) -> Re
 }
 
 /// Returns the folder in which cargo has left the programs.
-pub fn build_static(names: &[&str], profile: Profile, triple: &str, mut cargo: Command) -> Result<PathBuf> {
+pub fn build_static(
+    names: &[&str],
+    profile: Profile,
+    triple: &str,
+    variables: &[(&str, &str)],
+) -> Result<PathBuf> {
     let target = std::env::var_os("KLAMM_IMAGES_TARGET_DIR")
         .map_or_else(|| shell::cache().join("target-images"), PathBuf::from);
 
@@ -62,10 +67,13 @@ pub fn build_static(names: &[&str], profile: Profile, triple: &str, mut cargo: C
         _ => &["--no-default-features"],
     };
 
-    cargo.args(["build", profile.option(), "--target", triple]).args(packages);
-    cargo.args(names.iter().map(|name| format!("--bin={name}")));
-    cargo.env("CARGO_TARGET_DIR", &target).env("RUSTFLAGS", static_flags(triple));
-    compile::run(&names.join(", "), profile, &mut cargo)?;
+    // On arm64 the linker takes about 2 GiB, so it must run alone. The first program compiles the shared libraries.
+    for name in names {
+        let mut cargo = shell::cargo();
+        cargo.args(["build", profile.option(), "--target", triple, "--bin", name]).args(packages);
+        cargo.env("CARGO_TARGET_DIR", &target).env("RUSTFLAGS", static_flags(triple));
+        compile::run(name, profile, cargo.envs(variables.iter().copied()))?;
+    }
 
     Ok(target.join(triple).join(profile.folder()))
 }
