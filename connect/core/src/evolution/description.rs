@@ -1,4 +1,4 @@
-//! What a source states about the columns of a table, and what follows from two such statements.
+//! A source's statement about the columns of a table, and the changes between two of them.
 
 use super::{Backfill, ColumnId, ColumnType, Stamp};
 use serde::{Deserialize, Serialize};

@@ -18,12 +18,12 @@ use crate::evolution::{ColumnId, ColumnType, Stamp};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
-/// Where a field of a record goes.
+/// The destination of a field of a record.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Target {
     /// Its name after the alterations. The destination adds it if it is missing.
     pub column: String,
-    /// What existing rows get then. It overrides the field's schema.
+    /// The value of existing rows then. It overrides the field's schema.
     pub backfill: Backfill,
 }
 
@@ -35,7 +35,7 @@ pub(super) struct Lineage {
     is_shared: bool,
 }
 
-/// What an entry has from stamps.
+/// The facts that stamps have given an entry.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub(super) struct Stated {
