@@ -1,11 +1,11 @@
 //! Fills the history of this node: samples of the rates, and the timeline.
 //!
 //! 1. One node records each event, when it happens. Changes of the metadata are recorded by the active controller that
-//!    decides them, which alone knows their principal ([`decisions`]). Nothing is derived from reading the metadata
+//!    decides them, which alone knows their principal (`decisions.rs`). Nothing is derived from reading the metadata
 //!    log, so a replay adds no events.
 //! 2. Each node copies the events of the voters ([`copying`]). So clients get those of dedicated controllers from
 //!    the brokers, also after the quorum is lost.
-//! 3. Each node keeps all its events in a file ([`mod@file`]). No request and no decision waits for it.
+//! 3. Each node keeps all its events in a file (`file.rs`). No request and no decision waits for it.
 
 mod changes;
 pub mod copying;
