@@ -257,11 +257,28 @@ pub const SUITES: &[Suite] = &[
             "connect/connectors/datagen/",
             "connect/connectors/file/",
             "connect/connectors/mirror/",
+            "cli/commands/src/connect/",
             "common/client/",
+            "common/insight/audit/",
             "common/io/http/",
         ],
         commands: &["cargo xtask connectors -k 'test_worker or test_datagen.py or test_mirror.py or \
-                     test_http.py or test_audit.py'"],
+                     test_http.py or test_audit.py or native_worker_runs_without_java or \
+                     distributed_worker_gets'"],
+        ..SLICE
+    },
+    Suite {
+        name: "sign-on-slice",
+        about: "Single sign-on of the console and the command line, with a mock of the provider",
+        seconds: 70,
+        directories: &[
+            "common/access/oidc/",
+            "cli/commands/src/login.rs",
+            "cli/commands/src/connection/stored_login.rs",
+            "console/server/src/sso.rs",
+            "console/server/src/pages/login.rs",
+        ],
+        commands: &["cargo xtask connectors -k test_single_sign_on.py"],
         ..SLICE
     },
     Suite {
@@ -281,7 +298,13 @@ pub const SUITES: &[Suite] = &[
         part: "unit",
         load: Load::Busy,
         seconds: 140,
-        directories: &["broker/", "common/insight/", "common/io/world/", "manifests/dashboards/"],
+        directories: &[
+            "broker/",
+            "cli/commands/src/doctor/",
+            "common/insight/",
+            "common/io/world/",
+            "manifests/dashboards/",
+        ],
         preparations: &[&WORKSPACE_TEST_BUILD],
         commands: &[
             "TMPDIR=/dev/shm cargo test --workspace --test=three_brokers --test=doctor --test=limits \

@@ -74,6 +74,19 @@ fn a_slice_watches_each_directory_of_the_product() {
     assert!(slices_of("connect/connectors/new/Cargo.toml").is_empty(), "a new connector needs its own tests");
 }
 
+/// The slices that watch the parents of these paths do not run their code.
+#[test]
+fn a_part_with_its_own_counterpart_selects_the_slice_that_has_it() {
+    for (path, slice) in [
+        ("common/access/oidc/", "sign-on-slice"),
+        ("common/insight/audit/", "worker-slice"),
+        ("cli/commands/src/connect/", "worker-slice"),
+        ("cli/commands/src/doctor/", "processes"),
+    ] {
+        assert!(slices_of(path).contains(&slice), "{path} does not select {slice}");
+    }
+}
+
 #[test]
 fn watched_paths_exist() {
     let files = files();
