@@ -24,7 +24,7 @@ pub struct Restart {
     pub cause: String,
     pub is_same_database: bool,
     pub has_missed_deletes: bool,
-    /// See [`KnownTable::was_emptied`].
+    /// See [`KnownTable::was_emptied`] and [`KnownTable::was_archived`].
     pub emptied: Vec<TableName>,
 }
 
@@ -84,6 +84,9 @@ impl Resyncs {
 
         self.restart = None;
         snapshots.list(listed);
+        if archive_setting(&self.config).is_some() {
+            snapshots.mark_all_archived();
+        }
         Ok(())
     }
 
@@ -103,7 +106,10 @@ impl Resyncs {
             || self.restart.as_ref().is_some_and(|restart| restart.emptied.contains(name));
         let is_replaced =
             table.successor.is_some() && table.successor != known.and_then(|known| known.successor);
-        let is_continuous = !was_emptied && !is_replaced;
+        // While the setting lasts, the worker has a doubt that names it.
+        let is_former_archive =
+            known.is_some_and(|known| known.was_archived) && archive_setting(&self.config).is_none();
+        let is_continuous = !was_emptied && !is_replaced && !is_former_archive;
 
         if let Some(id) = self.requests.remove(&name.to_string()).filter(|id| Some(id) != last_id) {
             return Ok(self.begin(table, id, "it was requested".to_owned(), is_continuous));
@@ -182,29 +188,33 @@ impl Resyncs {
     }
 }
 
-pub fn source_table(config: &Config, table: &ListedTable) -> SourceTable {
+/// Few users have chosen the default, which skips truncates. A health check reports each of those.
+fn skipping_setting(config: &Config, codes: [&str; 2]) -> Option<String> {
     let settings = &config.settings;
-    // Few users have chosen the default, which skips truncates. A health check reports each of those.
-    let skips = |codes: [&str; 2]| {
-        let has_code = codes.iter().any(|code| settings.list(&SKIPPED).contains(code));
-        (has_code && settings.given(&SKIPPED).is_some())
-            .then(|| format!("{}={}", SKIPPED.name, settings.text(&SKIPPED)))
-    };
+    let has_code = codes.iter().any(|code| settings.list(&SKIPPED).contains(code));
+    (has_code && settings.given(&SKIPPED).is_some())
+        .then(|| format!("{}={}", SKIPPED.name, settings.text(&SKIPPED)))
+}
 
+/// Returns the setting by which copies keep rows that the source has removed.
+fn archive_setting(config: &Config) -> Option<String> {
+    let keeps_partitions = config.settings.flag(&IGNORES_DROPPED_PARTITIONS);
+    skipping_setting(config, ["d", "t"])
+        .or_else(|| keeps_partitions.then(|| format!("{}=true", IGNORES_DROPPED_PARTITIONS.name)))
+}
+
+pub fn source_table(config: &Config, table: &ListedTable) -> SourceTable {
     let obstacles = [
         (!table.has_key).then(|| "it has no key".to_owned()),
         table.is_filtered.then(|| "its publication leaves out rows or operations".to_owned()),
-        skips(["c", "u"]).map(|setting| format!("{setting} leaves out its changes")),
+        skipping_setting(config, ["c", "u"]).map(|setting| format!("{setting} leaves out its changes")),
     ];
-    let keeps_partitions = settings.flag(&IGNORES_DROPPED_PARTITIONS);
-    let archive = skips(["d", "t"])
-        .or_else(|| keeps_partitions.then(|| format!("{}=true", IGNORES_DROPPED_PARTITIONS.name)));
 
     SourceTable {
         name: table.name.to_string(),
         topic: table_topic(config, &table.name),
-        writer: settings.flag(&CONTEXT_HEADERS).then(|| config.writer(&table.name)),
+        writer: config.settings.flag(&CONTEXT_HEADERS).then(|| config.writer(&table.name)),
         obstacle: obstacles.into_iter().flatten().next(),
-        deletes: archive.map_or(Deletes::Sent, Deletes::Skipped),
+        deletes: archive_setting(config).map_or(Deletes::Sent, Deletes::Skipped),
     }
 }

@@ -43,6 +43,9 @@ pub struct KnownTable {
     /// A truncate was skipped since its last resync began, so its copies may be the only place with those rows.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub was_emptied: bool,
+    /// The settings have made its copies archives at some time since its last resync began.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub was_archived: bool,
 }
 
 /// What a listed table gets.
@@ -155,8 +158,16 @@ impl Snapshots {
         }
     }
 
+    pub fn mark_all_archived(&mut self) {
+        if self.tables.iter().any(|table| !table.was_archived) {
+            let marked = self.tables.iter().map(|table| KnownTable { was_archived: true, ..table.clone() });
+            self.tables = marked.collect();
+        }
+    }
+
     pub fn emptied_tables(&self) -> Vec<TableName> {
-        self.tables.iter().filter(|table| table.was_emptied).map(|table| table.name.clone()).collect()
+        let emptied = self.tables.iter().filter(|table| table.was_emptied || table.was_archived);
+        emptied.map(|table| table.name.clone()).collect()
     }
 
     pub fn scan(&self) -> &Scan {
@@ -206,6 +217,7 @@ impl Snapshots {
                 None => !is_due && foreign_keys > 0,
             } && demand != Demand::Nothing;
             let was_emptied = !is_resync && place.is_some_and(|place| self.tables[place].was_emptied);
+            let was_archived = !is_resync && place.is_some_and(|place| self.tables[place].was_archived);
             // It counts as known only once a resync has passed the doubt on.
             let successor =
                 if is_resync { successor } else { place.and_then(|place| self.tables[place].successor) };
@@ -228,6 +240,7 @@ impl Snapshots {
                     foreign_keys,
                     successor,
                     was_emptied,
+                    was_archived,
                 },
             ));
         }

@@ -170,6 +170,27 @@ async fn the_resync_after_a_skipped_truncate_needs_consent() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn the_first_resync_of_a_former_archive_needs_consent() {
+    const SETTINGS: &str = "table.include.list=s.a klamm.reread.on.alter=true";
+
+    for (archive, mode) in
+        [("skipped.operations=d", "initial"), ("klamm.ignore.dropped.partitions=true", "always")]
+    {
+        let pipeline = Pipeline::with_rows();
+        pipeline.run(&format!("{SETTINGS} {archive}"), 9).await;
+        pipeline.run(SETTINGS, 9).await;
+
+        for (identity, events) in [("one", "doubted s.a, ended s.a"), ("two", "began s.a, ended s.a")] {
+            pipeline.server.0.lock().identity = identity.into();
+            let mut task = pipeline.start(&format!("{SETTINGS} snapshot.mode={mode}")).await.unwrap();
+
+            pipeline.poll(&mut task, 9).await;
+            assert_eq!(snapshot_events(&mut task), events, "{archive}");
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_failing_heartbeat_query_is_reported() {
     let pipeline = Pipeline::default();
     pipeline.run("heartbeat.interval.ms=100 heartbeat.action.query=VACUUM", 9).await;
