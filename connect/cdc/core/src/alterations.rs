@@ -14,6 +14,7 @@ pub(crate) const CASCADED: &str = "a foreign key may have cascaded to it";
 const REKEYED: &str = "its key has changed";
 
 pub(crate) const MISSED_DELETES: &str = "missed deletes";
+pub(crate) const DROPPED_PARTITION: &str = "dropped partition";
 const OTHER_CONSUMERS: &str = "Other consumers of its topic must remove such rows themselves.";
 
 /// Returns the cause if the table must get a resync. Otherwise it records an incident for each column.
@@ -97,7 +98,8 @@ pub fn report_missed_deletes(config: &Config, remarks: &Remarks, table: &TableNa
 
 /// A resync ends the table's incidents, so the worker must know whether other consumers still need one.
 pub(crate) fn has_missed_deletes(remarks: &Remarks, table: &TableName, cause: &str) -> bool {
-    [CASCADED, REKEYED].contains(&cause) || remarks.has_drift(&table.to_string(), MISSED_DELETES)
+    let is_reported = |subject| remarks.has_drift(&table.to_string(), subject);
+    [CASCADED, REKEYED].contains(&cause) || is_reported(MISSED_DELETES) || is_reported(DROPPED_PARTITION)
 }
 
 pub fn report_dropped_partition(config: &Config, remarks: &Remarks, table: &str, cause: &str) {
@@ -105,7 +107,7 @@ pub fn report_dropped_partition(config: &Config, remarks: &Remarks, table: &str,
         let problem =
             format!("table {table} may have lost rows for which its topic has no delete events: {cause}");
         let advice = "If copies should keep such rows, set klamm.ignore.dropped.partitions=true.";
-        report_drift(config, remarks, table, "dropped partition", problem, advice);
+        report_drift(config, remarks, table, DROPPED_PARTITION, problem, advice);
     }
 }
 

@@ -140,11 +140,13 @@ impl Resyncs {
                 None if cause == alterations::CASCADED => self.config.settings.flag(&REREAD_CASCADES),
                 None => self.config.rereads(name)?,
             };
+            // The notice asks whether copies should keep the partition's rows, and the user has not answered.
+            let is_undecided = self.remarks.has_drift(&name.to_string(), alterations::DROPPED_PARTITION);
             return Ok(self.begin(
                 table,
                 uuid::Uuid::new_v4().to_string(),
                 cause,
-                may_delete && is_continuous,
+                may_delete && is_continuous && !is_undecided,
             ));
         }
         // The user has asked for this snapshot, and the events of a gap would be lost without it.

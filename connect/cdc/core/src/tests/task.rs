@@ -1,10 +1,11 @@
 //! Starts, offsets and health.
 
 use super::{
-    Pipeline,
+    Pipeline, config,
     server::{KEYLESS, Statement},
     text_at,
 };
+use crate::alterations::report_dropped_partition;
 use klamm_connect_api::{Error, Position, SnapshotEvent, SourceTask};
 use klamm_connect_core::Record;
 use serde_json::json;
@@ -188,6 +189,22 @@ async fn the_first_resync_of_a_former_archive_needs_consent() {
             assert_eq!(snapshot_events(&mut task), events, "{archive}");
         }
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_resync_after_a_dropped_partition_needs_consent_and_tells_other_consumers() {
+    const SETTINGS: &str = "table.include.list=s.a klamm.reread.on.alter=true";
+    let pipeline = Pipeline::with_rows();
+    pipeline.run(SETTINGS, 9).await;
+
+    report_dropped_partition(&config(SETTINGS), &pipeline.remarks, "s.a", "it was dropped");
+    pipeline.server.0.lock().identity = "attached".into();
+
+    let events = pipeline.start(SETTINGS).await.unwrap().take_snapshot_events();
+    assert!(matches!(
+        events[0],
+        SnapshotEvent::Began { is_same_database: false, has_missed_deletes: true, .. }
+    ));
 }
 
 #[tokio::test(start_paused = true)]

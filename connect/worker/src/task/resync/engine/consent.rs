@@ -40,7 +40,10 @@ impl fmt::Display for Doubt {
         f.write_str(match self {
             Self::Archive(reason) => reason,
             Self::OtherWriters => "other sources write to the same table",
-            Self::OtherDatabase => "the source's database or table may have been replaced, or it has skipped deletes or a TRUNCATE",
+            Self::OtherDatabase => {
+                "the source's database or table may have been replaced, or it has skipped deletes, a TRUNCATE or a \
+                 dropped partition"
+            }
             Self::EmptyTable => "the source's table is empty",
             Self::KeptBefore => "an earlier resync has kept rows",
             Self::ArchivedRows => "the copy has kept rows whose deletes are in the topic",
