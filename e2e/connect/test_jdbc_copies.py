@@ -148,6 +148,22 @@ def test_times_and_decimals_are_keys_and_values_in_mysql_8(tmp_path, cluster):
     wait_until_equal(database, "slots", "n, v0")
 
 
+@pytest.mark.long
+def test_a_float_with_places_differs_only_in_a_copy_with_fewer(tmp_path, cluster):
+    database = start_database(tmp_path / "database", "mysql")
+    database.query("create table prices (id int primary key, same float(10,2), cut float(10,2))")
+    database.query("create table prices_copy (id int primary key, same float(10,2), cut float(10,1))")
+    database.query("insert into prices values (1, 1.1, 19.99), (2, 1234567.89, 0.1)")
+    cluster.create_topic("db.test.prices")
+
+    copy = sink(database, topics="db.test.prices", table_name_format="prices_copy", pk_mode="record_key")
+    copy |= {"insert.mode": "upsert"} | Debezium.sink_settings
+    worker = Worker(tmp_path, cluster, [connector(database, ["prices"]), copy]).start()
+    wait_for_rows(database, "select count(*) from prices_copy", [(2,)])
+
+    assert differences(worker) == [("changed", "id=1", "cut")]
+
+
 def test_a_source_and_a_copy_of_b3454a48_go_on(tmp_path, cluster, postgres):
     evolved.restore(tmp_path, postgres)
     postgres.query("insert into evolved (a, b) values (5, 6)")

@@ -2,7 +2,7 @@
 
 use super::layout::Part;
 use crate::{
-    database::{Dialect, MOST_PLACES, Parameter},
+    database::{Dialect, MOST_PLACES, Parameter, SqlType},
     rest,
 };
 use bigdecimal::{BigDecimal, ToPrimitive};
@@ -66,6 +66,14 @@ pub fn is_misfit(column: ColumnType, value: &Value, sent: &Parameter) -> bool {
         ) => number_of(value).is_some_and(|number| !holds(column, &number)),
         _ => false,
     }
+}
+
+/// Debezium sends MySQL's `FLOAT(M,D)` as a double, such as 1.100000023841858 for 1.1. A float keeps those digits.
+pub fn narrowed(column: SqlType, value: &Value) -> Option<Value> {
+    let (SqlType::Float32, Value::Float64(double)) = (column, value) else { return None };
+    let single = *double as f32;
+
+    (f64::from(single) == *double).then_some(Value::Float32(single))
 }
 
 /// True if the clock after `mark` has more than zeros beyond its first `kept` characters.

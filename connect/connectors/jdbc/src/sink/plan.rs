@@ -232,6 +232,8 @@ impl Plan {
         let parameter = encoder.parameter(value, Rest::find(&record.record.headers, &part.name), column.kind);
         let parameter = parameter.map_err(bad)?;
 
+        let narrowed = fit::narrowed(column.kind, value);
+        let value = narrowed.as_ref().unwrap_or(value);
         let is_rounded = narrow_type.is_some_and(|kind| fit::is_misfit(kind, value, &parameter));
         Ok((parameter, is_rounded))
     }
