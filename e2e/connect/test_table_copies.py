@@ -4,7 +4,8 @@ import pytest
 from cdc.connectors import connector, wait_until_healthy
 from cdc.databases import start_database
 from cdc.postgres_types import TABLES
-from harness import Worker, eventually
+from harness import Worker, eventually, http
+from sink_helpers import trace
 from table_readers import READERS, columns, sink, wait_for
 from test_jdbc import source
 from test_jdbc_copies import connect, differences
@@ -102,3 +103,23 @@ def test_renamed_columns_and_keys_need_no_setting(tmp_path, cluster, database):
 
     connect(worker, "verify", "source")
     wait_until_healthy(worker)
+
+
+@pytest.mark.parametrize("converter", ["avro"])
+def test_an_upsert_table_follows_a_renamed_key(tmp_path, cluster, database, converter):
+    database.query("create table orders (id int primary key, qty int)")
+    database.query("insert into orders select i, i from generate_series(1, 5) i")
+    cluster.create_topic(TOPIC)
+    assert http("PUT", f"{cluster.registry}/config", {"compatibility": "NONE"})[0] == 200
+
+    origin = connector(database, ["orders"]) | (avro(cluster) if converter == "avro" else {})
+    origin |= {"transforms": "rows", "transforms.rows.type": "io.debezium.transforms.ExtractNewRecordState"}
+    lake = sink(TOPIC, tmp_path, table_mode="upsert", schema_registry_url=cluster.registry)
+    worker = Worker(tmp_path / "worker", cluster, [origin, lake]).start()
+    location = wait_for(worker, lake, rows=5)["location"]
+
+    database.query("alter table orders rename id to number")
+    database.query("update orders set qty = 0 where number = 1; delete from orders where number = 2")
+    wait_until_equal(database, location, "Iceberg", "number", "qty")
+    wait_for(worker, lake, rows=4)
+    assert trace(worker, lake["name"]) == ""

@@ -48,12 +48,20 @@ impl Writer {
         let keyless =
             || Unfit::Bad("the record has no key, and the table has one row for each key".to_owned());
         let key = envelope.key.ok_or_else(keyless)?;
+        let unmatched = self.key_schemas.unmatched.clone();
         let others = self.key_schemas.spell(&mut self.table.keys.forms, key).map_err(Unfit::Needs)?;
 
         self.rows.set_role(Role::Latest);
         let row = match content {
             Content::Tombstone => None,
-            _ => self.rows.push(envelope, content).map(|()| Some(self.rows.len() - 1))?,
+            _ => {
+                if let Err(unfit) = self.rows.push(envelope, content) {
+                    // It has doubled no row. After the commit of a rename, its key can be spelled.
+                    self.key_schemas.unmatched = unmatched;
+                    return Err(unfit.into());
+                }
+                Some(self.rows.len() - 1)
+            }
         };
 
         let key = digest(&[key]);
