@@ -105,7 +105,7 @@ def test_renamed_columns_and_keys_need_no_setting(tmp_path, cluster, database):
     wait_until_healthy(worker)
 
 
-@pytest.mark.parametrize("converter", ["avro"])
+@pytest.mark.parametrize("converter", ["avro", "json"])
 def test_an_upsert_table_follows_a_renamed_key(tmp_path, cluster, database, converter):
     database.query("create table orders (id int primary key, qty int)")
     database.query("insert into orders select i, i from generate_series(1, 5) i")

@@ -44,6 +44,22 @@ pub struct EnvelopeSchema {
     pub types: String,
 }
 
+impl EnvelopeSchema {
+    /// Returns the name and the type of each field.
+    fn fields(&self) -> Option<Vec<(String, String)>> {
+        let text = format!("{}null}}", self.prefix);
+        let envelope = json::parse(text.as_bytes()).ok()?;
+        let Datum::List(fields) = envelope.get("schema")?.get("fields")? else { return None };
+
+        let mut described = Vec::new();
+        for mut field in fields.iter().cloned() {
+            let name = field.take("field")?.to_name().into_owned();
+            described.push((name, describe_types(&field)));
+        }
+        Some(described)
+    }
+}
+
 /// Leaves out defaults, documentation, versions and the width of integers.
 fn describe_types(schema: &Datum<'_>) -> String {
     let [field, name, parameters] = ["field", "name", "parameters"].map(|part| schema.get(part));
@@ -215,6 +231,29 @@ impl Forms {
         let wanted = self.current_name(field);
         let renamed = || object.members().iter().find(|(name, _)| self.current_name(name) == wanted);
         object.get(wanted).or_else(|| renamed().map(|(_, value)| value))
+    }
+
+    /// Spells a key in another schema of `JsonConverter`, if only the names of renamed fields differ.
+    pub fn rename_key(&self, key: &[u8], from: &EnvelopeSchema, to: &EnvelopeSchema) -> Option<Vec<u8>> {
+        let (own, others) = (from.fields()?, to.fields()?);
+        let envelope = json::parse(key).ok()?;
+        let payload = envelope.get("payload")?;
+
+        // The stored key has the values as its converter has printed them.
+        let reprinted = format!("{}{payload}}}", from.prefix);
+        if own.len() != others.len() || reprinted.as_bytes() != key {
+            return None;
+        }
+
+        let mut members = Vec::new();
+        for ((name, kind), (other, other_kind)) in own.iter().zip(&others) {
+            if kind != other_kind || self.current_name(name) != self.current_name(other) {
+                return None;
+            }
+            members.push(format!("{}:{}", quote(other), payload.get(name)?));
+        }
+        let renamed = format!("{{{}}}", members.join(","));
+        Some(format!("{}{renamed}}}", to.prefix).into_bytes())
     }
 
     /// Returns the JSON of the key that a row has in `form`. The first of the `sources` that has a field gives it.

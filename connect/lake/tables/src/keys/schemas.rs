@@ -75,6 +75,9 @@ impl KeySchemas {
             (Form::Enveloped(from), Form::Enveloped(to)) if from.types == to.types => {
                 Spelling::Same([to.prefix.as_bytes(), &key[from.prefix.len()..]].concat())
             }
+            (Form::Enveloped(from), Form::Enveloped(to)) => {
+                forms.rename_key(key, from, to).map_or(Spelling::Unknown, Spelling::Same)
+            }
             _ => Spelling::Unknown,
         })
     }

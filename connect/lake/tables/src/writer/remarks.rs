@@ -73,8 +73,9 @@ impl Writer {
             (rows, cause, remedy)
         } else {
             let rows = self.key_schemas.unmatched.iter().map(|form| keys.count_rows(*form, state)).sum();
-            let remedy = "If a key field was renamed, set `table.column.renames` and rebuild the table. Otherwise \
-                          produce a tombstone for each key with the former schema, and then restart the task.";
+            let remedy = "With a native source, run `klamm connect resync SOURCE TABLE`. With others, if a key field \
+                          was renamed, set `table.column.renames` and rebuild the table. Otherwise produce a \
+                          tombstone for each key with the former schema, and then restart the task.";
             (rows, "have a key whose schema does not match that of later records".to_owned(), remedy)
         };
 
