@@ -4,6 +4,7 @@ import pytest
 from cdc.connectors import connector, wait_until_healthy
 from cdc.databases import start_database
 from cdc.postgres_types import TABLES
+from confluent_kafka import TopicPartition
 from harness import Worker, eventually, http
 from sink_helpers import trace
 from table_readers import READERS, columns, sink, wait_for
@@ -59,6 +60,28 @@ def test_a_resync_undoes_what_another_engine_has_written(tmp_path, cluster, data
     connect(worker, "resync", "source", "orders", "--execute", "--delete-in", "sink")
     wait_until_equal(database, location, "Delta", "id", "price")
     connect(worker, "verify", "sink")
+
+
+def test_backfilled_rows_need_consent_after_records_have_expired(tmp_path, cluster, database):
+    import pyarrow
+    from deltalake import write_deltalake
+
+    database.query("create table orders (id bigint primary key); insert into orders values (100)")
+    cluster.create_topic(TOPIC)
+    lake = sink(TOPIC, tmp_path, "Delta", name="sink", table_mode="changes")
+    worker = Worker(tmp_path / "worker", cluster, [connector(database, ["orders"]), lake]).start()
+    location = wait_for(worker, lake, rows=1)["location"]
+
+    write_deltalake(location, pyarrow.table({"id": [1]}), mode="append", schema_mode="merge")
+    admin = cluster.admin()
+    for deletion in admin.delete_records([TopicPartition(TOPIC, 0, 1)]).values():
+        deletion.result(60)
+
+    assert "never in the topic" in connect(worker, "resync", "source", "orders", "--execute", code=1)
+    assert columns(READERS["Delta"][-1](location), "id") == [(1,), (100,)]
+
+    connect(worker, "resync", "source", "orders", "--execute", "--delete-in", "sink")
+    wait_until_equal(database, location, "Delta", "id")
 
 
 def test_each_type_is_equal_and_may_be_named_value(tmp_path, cluster, database):

@@ -25,6 +25,8 @@ pub struct StoredRow {
     pub key: String,
     /// The [writer](crate::SourceTable::writer) of its last record, if the copy stores headers.
     pub writer: Option<String>,
+    /// True if the row itself shows that no record has written it.
+    pub is_stranger: bool,
 }
 
 /// A copy's answer for one record. `key` is for users, such as `id=7`. It is made from the record, and is the same

@@ -87,7 +87,12 @@ impl KeyedTable {
         for row in connection.run(statement).await? {
             key = keyset.read(&row, 0)?.expect("the statement selects no NULL");
             let shown = show_key(keyset.columns.iter().map(|column| &column.name).zip(key.clone()));
-            rows.push(StoredRow { id: RowId(encode(rank, &key).into_bytes()), key: shown, writer: None });
+            rows.push(StoredRow {
+                id: RowId(encode(rank, &key).into_bytes()),
+                key: shown,
+                writer: None,
+                is_stranger: false,
+            });
         }
 
         let next = match rows.len() {

@@ -292,7 +292,8 @@ impl<'a> Census<'a> {
             surplus.rows += 1;
             surplus.deleted += u64::from(doomed.contains(&author));
             surplus.has_unknown |= author == Author::Unknown;
-            surplus.has_stranger |= author == Author::Unknown && self.history.never_had(&row.id);
+            surplus.has_stranger |=
+                author == Author::Unknown && (row.is_stranger || self.history.never_had(&row.id));
             surplus.has_former |= author == Author::Former;
             surplus.archived += u64::from(self.history.is_archived(&row.id));
             if surplus.sample.len() < SAMPLE_KEYS {

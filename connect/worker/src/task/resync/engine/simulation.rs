@@ -213,7 +213,12 @@ impl Site for Handle<'_> {
 
     async fn scan(&mut self, after: Option<&str>) -> Result<Page<StoredRow>> {
         let first = first_after(after);
-        let row = |key: u8| StoredRow { id: RowId(vec![key]), key: key.to_string(), writer: None };
+        let row = |key: u8| StoredRow {
+            id: RowId(vec![key]),
+            key: key.to_string(),
+            writer: None,
+            is_stranger: false,
+        };
 
         let rows = Vec::from_iter(self.call()?.copy.range(first..).take(10).map(|(key, _)| row(*key)));
         Ok(Page { next: rows.last().map(|row| row.key.clone()), rows })
