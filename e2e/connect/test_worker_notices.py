@@ -6,6 +6,7 @@ import pytest
 import test_jdbc
 from harness import Cluster, Worker, eventually, klamm
 from sink_helpers import PLAIN_JSON, committed, losses, trace
+from test_audit import ANN, Secured
 from test_restored_sinks import KEYS, SCHEMA
 from test_table_identity import backed_up, with_backup
 from test_worker import append, await_states, read, sink, source
@@ -84,6 +85,18 @@ def test_a_drill_needs_consent_and_a_restored_cluster_is_reported(tmp_path, sett
     # The offsets of a group are restored too, so its source sends the third line again.
     assert restored.count("lines") == (5 if settings else 4)
     assert ("lines was restored" in stored_problems(worker, "in")[0]) == (not settings)
+
+
+@pytest.mark.long
+def test_a_worker_without_permissions_recognizes_a_drill(tmp_path):
+    with_backup(tmp_path).create_topic("lines")
+    backed_up(tmp_path)
+    drill = Secured(tmp_path / "drill", {"klamm.restore.url": tmp_path / "backup"})
+
+    bob = {name: value.replace('"ann"', '"bob"') for name, value in ANN.items()}
+    bob |= {f"{client}.{name}": bob[name] for name in bob for client in ("consumer", "admin")}
+    worker = Worker(tmp_path / "worker", drill, [sink(tmp_path / "out")], bob).start()
+    assert "klamm.run.in.drill" in eventually("the task waits", lambda: trace(worker, "out"))
 
 
 @pytest.mark.long

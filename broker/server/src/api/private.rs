@@ -96,6 +96,7 @@ pub(super) async fn describe_configs(
         ReportAudit(report) => audit::accept_report(call, report.0),
         Migration(_) => Ok(migration::describe(call)),
         Lineages(topics) => Ok(lineage::describe(call, topics.0)),
+        DescribeOrigin(_) => Ok(lineage::describe_origin(call)),
         ListRestores(_) => Ok(topic_restores::collect(call)),
     }
 }

@@ -102,6 +102,8 @@ declare! {
 
     /// the restores that topics have gone through, for sink connectors
     Lineages -> BTreeMap<Str, TopicLineage>: TopicSetting(Lineage::KEY), TOPICS;
+    /// when the cluster was restored, and whether for a drill, for Connect workers
+    DescribeOrigin -> Origin: Setting("klamm.origin"), PerResource("none"), Format::json();
     /// the deleted topics in the backup, and the restored ones
     ListRestores -> TopicRestores: Setting("klamm.evidence.restores"), TOPICS, restores_format();
     /// restores a topic from the backup
@@ -223,6 +225,17 @@ pub struct TopicLineage {
     pub id: Option<String>,
     /// The input of [`Lineage::decode`].
     pub settings: Vec<(String, String)>,
+}
+
+#[derive(Serialize, Deserialize)]
+pub struct DescribeOrigin;
+
+#[derive(Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Origin {
+    /// In milliseconds since 1970.
+    pub restored_millis: Option<i64>,
+    pub is_drill: bool,
 }
 
 #[derive(Serialize, Deserialize)]

@@ -11,7 +11,7 @@ use crate::{
 };
 use klamm_connect_api::{Error, LogId, Notes, Position, Result};
 use klamm_connect_core::{Settings, common::RUNS_IN_DRILL};
-use klamm_private::BrokerEvidence;
+use klamm_private::DescribeOrigin;
 use klamm_sdk::Cluster;
 use klamm_types::Str;
 use serde::{Deserialize, Serialize};
@@ -53,11 +53,11 @@ impl LogNote {
 impl Worker {
     /// Follows the opening of the stores.
     pub async fn learn_of_restore(&self) -> Result<()> {
-        let evidence = self.cluster.call(None, &BrokerEvidence).await.map_err(error)?;
-        let restore = evidence.ok().and_then(|evidence| evidence.bucket).unwrap_or_default().restore;
+        // Apache Kafka and earlier versions do not know the request.
+        let restore = self.cluster.call(None, &DescribeOrigin).await.map_err(error)?.unwrap_or_default();
         let cluster_id = self.cluster_id.get().map_or("", String::as_str);
         let origin = self.origin.get_or_init(|| ClusterOrigin {
-            id: format!("{cluster_id}@{}", restore.began_millis.unwrap_or(0)),
+            id: format!("{cluster_id}@{}", restore.restored_millis.unwrap_or(0)),
             is_drill: restore.is_drill,
         });
 

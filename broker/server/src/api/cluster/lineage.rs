@@ -1,8 +1,8 @@
-//! The private request with which a Connect worker reads the lineage of its topics (docs/internals/bucket.md).
+//! The private requests with which a Connect worker learns of restores (docs/internals/bucket.md).
 
 use crate::api::call::Call;
 use klamm_metadata::Resource;
-use klamm_private::TopicLineage;
+use klamm_private::{Origin, TopicLineage};
 use klamm_types::{Lineage, Str};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -18,4 +18,12 @@ pub fn describe(call: &Call, names: Vec<Str>) -> BTreeMap<Str, TopicLineage> {
     };
 
     BTreeSet::from_iter(names).iter().map(|name| (name.clone(), lineage(name).unwrap_or_default())).collect()
+}
+
+/// It needs no permission, because a worker that cannot recognize a drill writes to production.
+pub fn describe_origin(call: &Call) -> Origin {
+    let report = call.broker.report();
+    let Some(bucket) = &report.bucket else { return Origin::default() };
+
+    Origin { restored_millis: bucket.restore.began_millis, is_drill: bucket.restore.is_drill }
 }
