@@ -106,9 +106,12 @@ fn of_settings(name: &str, settings: &Settings) -> Vec<AclRule> {
     let mut rules = vec![];
     if is_sink(settings) {
         let listed = get("topics").unwrap_or_default().split(',').map(|topic| topic.trim().to_owned());
-        // A table reads the cleanup policy of its topic.
-        let is_table = get("connector.class").is_some_and(table::is_class);
-        let read: &[AclOperation] = if is_table { &[Read, DescribeConfigs] } else { &[Read] };
+        // A sink that can delete rows reads the cleanup policy of its topic.
+        let is = |key: &str, wanted: &str| get(key).is_some_and(|value| value.eq_ignore_ascii_case(wanted));
+        let deletes = get("connector.class").is_some_and(table::is_class)
+            || is("delete.enabled", "true")
+            || is("behavior.on.null.values", "delete");
+        let read: &[AclOperation] = if deletes { &[Read, DescribeConfigs] } else { &[Read] };
         rules.extend(
             listed.chain(get("topics.regex").map(pattern_of_regex)).map(|topic| rule(Topic, &topic, read)),
         );

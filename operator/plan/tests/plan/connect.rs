@@ -152,6 +152,10 @@ fn the_user_has_only_the_permissions_of_the_connectors() {
         json!({"config": {"topics": "a, b,"}}),
         &["topic a [Read]", "topic b [Read]", "group connect-files [Read,Delete]"],
     );
+    check(
+        json!({"config": {"topics": "a", "delete.enabled": "true"}}),
+        &["topic a [Read,DescribeConfigs]", "group connect-files [Read,Delete]"],
+    );
     check(json!({"config": {"topic.prefix": "db"}}), &["topic db* [Write,Create]"]);
     check(
         json!({"class": "JdbcSourceConnector", "config": {"topic.prefix": "db"}}),
