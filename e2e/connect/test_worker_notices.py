@@ -142,6 +142,7 @@ def test_lossy_conversions_are_counted_unless_they_are_accepted(tmp_path, cluste
     transforms = {
         "cast": {"type": "Cast$Value", "spec": "small:int8,flag:boolean"},
         "text": times | {"field": "at", "format": "yyyy-MM-dd HH:mm:ss.SSSSSS"},
+        "hour": times | {"field": "noon", "format": "yyyy-MM-dd hh:mm"},
         "unix": times | {"field": "micros", "unix.precision": "microseconds"},
     }
     strict = sink(tmp_path / "out") | PLAIN_JSON | {"transforms": ",".join(transforms)}
@@ -153,7 +154,7 @@ def test_lossy_conversions_are_counted_unless_they_are_accepted(tmp_path, cluste
     cluster.create_topic("lines")
     exact = '{"small":1.5,"flag":"TRUE","at":"2026-08-28 15:01:00.123","micros":5000,"a":{"b":0.30000000000000004}}'
     lossy = '{"small":300,"flag":"1","at":"2026-08-28 15:01:00.123456","micros":5001,"a":{"b":1234567890123456.789}}'
-    cluster.produce("lines", [exact, lossy])
+    cluster.produce("lines", [exact, lossy, '{"noon":"2026-08-28 11:30"}', '{"noon":"2026-08-28 12:30"}'])
     worker = Worker(tmp_path, cluster, [strict, lenient]).start()
 
     assert eventually("one is left", lambda: misfits("lenient")) == {"lines.micros": ("sub-millisecond", 1)}
@@ -161,6 +162,7 @@ def test_lossy_conversions_are_counted_unless_they_are_accepted(tmp_path, cluste
         "lines.small": ("overflow", 1),
         "lines.flag": ("overflow", 1),
         "lines.at": ("misread-time", 1),
+        "lines.noon": ("misread-time", 1),
         "lines.micros": ("sub-millisecond", 1),
         "lines.a.b": ("inexact-float", 1),
     }

@@ -184,7 +184,9 @@ impl DatePattern {
                         'd' | 'D' => day = number,
                         'H' | 'K' => millis += number * 3_600_000,
                         'k' => millis += number % 24 * 3_600_000,
-                        'h' => millis += if number == 12 { 0 } else { number * 3_600_000 },
+                        // Without AM or PM, noon becomes midnight.
+                        'h' if number == 12 => is_misread |= !self.has_any("a"),
+                        'h' => millis += number * 3_600_000,
                         'm' => millis += number * 60_000,
                         's' => millis += number * 1000,
                         'S' => {

@@ -45,8 +45,8 @@ impl Distortion {
             }
             Self::MisreadTime => {
                 "The format of TimestampConverter does not fit the text. S counts milliseconds, so .123456 is two \
-                 minutes; text after the format is ignored; and 30 February is in March. Correct the format, keep \
-                 the field as a string, or add misread-time to klamm.accept.changed.values."
+                 minutes; hh reads 12 as 0; text after the format is ignored; and 30 February is in March. Correct \
+                 the format, keep the field as a string, or add misread-time to klamm.accept.changed.values."
             }
             Self::UndeclaredField => {
                 "The converter drops fields that the schema does not list. Add them to the schema, or add \
