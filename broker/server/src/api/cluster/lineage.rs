@@ -22,8 +22,7 @@ pub fn describe(call: &Call, names: Vec<Str>) -> BTreeMap<Str, TopicLineage> {
 
 /// It needs no permission, because a worker that cannot recognize a drill writes to production.
 pub fn describe_origin(call: &Call) -> Origin {
-    let report = call.broker.report();
-    let Some(bucket) = &report.bucket else { return Origin::default() };
+    let Some(bucket) = call.broker.bucket_report() else { return Origin::default() };
 
     Origin { restored_millis: bucket.restore.began_millis, is_drill: bucket.restore.is_drill }
 }
