@@ -14,6 +14,7 @@ from urllib.parse import urlencode
 import pytest
 from cdc.connectors import JSON, connector, wait_until_healthy
 from cdc.databases import start_database
+from confluent_kafka import TopicPartition
 from harness import Worker, eventually, http, klamm, ports
 from replication.replicas import DatabaseCopy, LakeTable
 from replication.sources import Debezium
@@ -153,6 +154,20 @@ def test_a_row_of_an_application_needs_consent_in_the_console(tmp_path, cluster,
     assert post(do="delete-rows", table="public.orders", id=second, sink=shop.jdbc.name) < 400
     shop.wait_until_equal()
     wait_until_healthy(worker)
+
+
+@pytest.mark.long
+def test_the_preview_warns_of_rows_whose_writer_has_expired(tmp_path, cluster, shop):
+    shop.copies = [shop.jdbc]
+    worker = shop.start(tmp_path / "worker", cluster)
+    shop.change_silently("delete from orders where id = 1")
+    assert "no application" not in connect(worker, "resync", "source", "orders")
+
+    shop.database.query(f"insert into {shop.jdbc.name} values (777, 0)")
+    admin = cluster.admin()
+    for deletion in admin.delete_records([TopicPartition(TOPIC, 0, 1)]).values():
+        deletion.result(60)
+    assert "check that no application has added" in connect(worker, "resync", "source", "orders")
 
 
 @pytest.mark.long

@@ -115,6 +115,8 @@ pub struct Verification {
     pub differences: Vec<Difference>,
     /// The cause of a failure, or else the doubts for which a resync would keep the extra rows.
     pub reasons: Vec<String>,
+    /// A doubt about the extra rows that a requested resync overrules.
+    pub warning: Option<String>,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -137,7 +137,7 @@ pub fn print(format: Format, reports: &[Verification]) -> anyhow::Result<()> {
 
     for report in reports {
         let mut lines = Vec::from_iter(report.differences.iter().map(ToString::to_string));
-        lines.extend(report.reasons.iter().cloned());
+        lines.extend(report.reasons.iter().chain(&report.warning).cloned());
         for (count, why) in [(report.busy, "that kept changing"), (report.foreign, "of other writers")] {
             lines.extend(
                 (count > 0).then(|| format!("not compared: {} {why}", output::counted(count, "row"))),

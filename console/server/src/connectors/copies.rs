@@ -99,7 +99,8 @@ fn report_row(report: &Verification) -> Markup {
         VerifyState::Skipped => ui::badge(Tone::Plain, "Skipped"),
         VerifyState::Failed => ui::badge(Tone::Bad, "Failed"),
     };
-    let details = report.differences.iter().map(ToString::to_string).chain(report.reasons.iter().cloned());
+    let doubts = report.reasons.iter().chain(&report.warning).cloned();
+    let details = report.differences.iter().map(ToString::to_string).chain(doubts);
 
     html! { tr {
         td.name { (Name(&report.table)) }

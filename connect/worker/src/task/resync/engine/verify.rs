@@ -234,6 +234,10 @@ impl Comparison<'_> {
             doubts.extend((self.report.rows == 0).then_some(Doubt::EmptyTable));
             self.report.reasons =
                 doubts.iter().filter(|one| one.is_grave()).map(ToString::to_string).collect();
+            self.report.warning = doubts
+                .iter()
+                .find(|one| **one == Doubt::UnknownRows)
+                .map(|doubt| format!("check that no application has added the extra rows, because {doubt}"));
         }
         if self.is_archive && surplus.archived == surplus.rows {
             return Ok(());
