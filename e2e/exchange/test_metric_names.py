@@ -1,13 +1,12 @@
 """`klamm.metrics.kafka.names`: the same workload gives the same values as Kafka's MBeans."""
 
 import re
-import subprocess
 
 import pytest
 from confluent_kafka import Consumer, KafkaError, Producer, TopicPartition
 from confluent_kafka.admin import NewTopic
-from harness import eventually, http, install, ports, program
-from nodes import CLUSTER_ID, COMBINED, Cluster
+from harness import eventually, http, install, ports
+from mixed_cluster import COMBINED, Cluster
 
 SETTINGS = {"offsets.topic.replication.factor": 1, "transaction.state.log.replication.factor": 1}
 SETTINGS |= {"transaction.state.log.min.isr": 1, "broker.session.timeout.ms": 20000}
@@ -54,22 +53,19 @@ class Workload:
         self.cluster = Cluster(folder, "4.3.1", ["controller", COMBINED, "broker"], static=True, settings=SETTINGS)
         self.ports = dict(zip(self.cluster.nodes, ports(3), strict=True))
         for node, port in self.ports.items():
-            if kind == "Kafka":
-                node.format()
-            else:
-                node.file.write_text(f"{node.file.read_text()}klamm.http.listener=127.0.0.1:{port}\n")
-                command = [program("klamm-broker"), "--config", node.file, "format", "--cluster-id", CLUSTER_ID]
-                subprocess.run(command, check=True)
+            if kind == "klamm":
+                node.settings["klamm.http.listener"] = f"127.0.0.1:{port}"
+            node.format_as(kind)
         self.start(*self.cluster.nodes[:2])
 
     def start(self, *nodes):
         for node in nodes:
-            if self.kind == "Kafka":
+            if self.kind == "kafka":
                 jar = next(install.maven("jmx-exporter", AGENT, transitive=False).glob("*.jar"))
                 rules = node.folder / "jmx.yaml"
                 rules.write_text("includeObjectNames: ['kafka.c*:*', 'kafka.log:*', 'kafka.server:*']")
                 self.cluster.kafka_opts = [f"-javaagent:{jar}=127.0.0.1:{self.ports[node]}:{rules}"]
-            node.start(self.kind)
+            node.start_as(self.kind)
         for node in nodes:
             node.wait_for_start()
 
@@ -77,9 +73,9 @@ class Workload:
         self.cluster.klamm("cluster", "config", "--set", f"klamm.metrics.kafka.names={value}")
 
     def pages(self):
-        running = [node for node in self.ports if node.process and node.process.is_running()]
-        pages = {node.id: scrape(self.ports[node]) for node in running}
-        if self.kind == "Klamm":
+        running = [node for node in self.ports if node.is_running()]
+        pages = {node.number: scrape(self.ports[node]) for node in running}
+        if self.kind == "klamm":
             return pages
         return {node: {usual_name(key): value for key, value in page.items()} for node, page in pages.items()}
 
@@ -127,7 +123,7 @@ class Workload:
         self.commit("billing", ("orders", 1, 1), ("single", 0, 0))
 
     def lose_a_broker(self):
-        self.cluster.nodes[2].process.stop()
+        self.cluster.nodes[2].stop()
         self.expect({"kafka_server_replicamanager_underminisrpartitioncount": {2: 2}})
 
         errors = []
@@ -145,7 +141,7 @@ class Workload:
 
 
 def test_each_series_comes_from_the_right_nodes(tmp_path):
-    klamm = Workload(tmp_path / "klamm", "Klamm")
+    klamm = Workload(tmp_path / "klamm", "klamm")
     assert not [key for page in klamm.pages().values() for key in page if "kafka_" in key]
 
     klamm.switch("true")
@@ -216,8 +212,8 @@ def assert_same(klamm, kafka):
 
 @pytest.mark.long
 def test_values_are_those_of_kafka(tmp_path):
-    kafka = Workload(tmp_path / "kafka", "Kafka")
-    klamm = Workload(tmp_path / "klamm", "Klamm")
+    kafka = Workload(tmp_path / "kafka", "kafka")
+    klamm = Workload(tmp_path / "klamm", "klamm")
     klamm.switch("true")
 
     for step in (Workload.write_and_read, Workload.lose_a_broker, Workload.return_after_a_crash):

@@ -9,16 +9,10 @@ import pytest
 from confluent_kafka import Producer
 from confluent_kafka.admin import AclBinding
 from harness import Process, eventually, http, klamm, ports, program, write_properties
-from nodes import CLUSTER_ID, COMBINED, NEWEST, OPEN_AUTHORIZER, Cluster
+from mixed_cluster import COMBINED, NEWEST, OPEN_AUTHORIZER, Cluster, refusal
 
 ONE_REPLICA = {"offsets.topic.replication.factor": 1, "transaction.state.log.replication.factor": 1}
 ONE_REPLICA["transaction.state.log.min.isr"] = 1
-
-
-def refusal(*command):
-    result = subprocess.run(command, capture_output=True, text=True, timeout=120)
-    assert result.returncode == 1, result.stderr
-    return result.stderr
 
 
 def commit(cluster, topic, value):
@@ -40,7 +34,7 @@ def test_a_file_of_kafka_starts_klamm_once_kafka_has_let_go(tmp_path):
 
     with open(tmp_path / "data/.lock", "w") as lock:
         fcntl.lockf(lock, fcntl.LOCK_EX)  # the kind of lock that Java takes
-        assert "in use by another process" in refusal(*command)
+        assert "in use by another process" in refusal(file)
 
     broker = Process(command, tmp_path / "broker.log").start()
     broker.wait_until("it serves", lambda: "listening" in broker.output())
@@ -60,7 +54,7 @@ def test_a_file_of_kafka_starts_klamm_once_kafka_has_let_go(tmp_path):
     secured = {"process.roles": "broker", "listeners": f"PLAINTEXT://127.0.0.1:{client}"}
     secured["listener.security.protocol.map"] = "PLAINTEXT:PLAINTEXT,CONTROLLER:SSL"
     write_properties(file, settings | secured | {"ssl.truststore.location": tmp_path / "absent.jks"})
-    assert "absent.jks" in refusal(*command)
+    assert "absent.jks" in refusal(file)
     assert (tmp_path / "data/.kafka_cleanshutdown").exists()
 
 
@@ -68,8 +62,8 @@ def test_a_file_of_kafka_starts_klamm_once_kafka_has_let_go(tmp_path):
 def test_an_acl_for_a_network_is_enforced_or_refused(tmp_path, options):
     cluster = Cluster(tmp_path, NEWEST, [COMBINED], static=True, settings=OPEN_AUTHORIZER)
     [node] = cluster.nodes
-    subprocess.run([*node.command("Klamm"), "format", *options], check=True)
-    node.start("Klamm")
+    node.format_as("klamm", *options)
+    node.start_as("klamm")
     cluster.settle()
     cluster.create("orders", 1, 1)
 
@@ -90,15 +84,12 @@ def test_an_acl_for_a_network_is_enforced_or_refused(tmp_path, options):
     assert "TOPIC_AUTHORIZATION_FAILED" in cluster.klamm("produce", "orders", stdin="denied\n", check=False).stderr
 
 
-@pytest.mark.parametrize("kind", ["Klamm", pytest.param("Kafka", marks=pytest.mark.long)])
+@pytest.mark.parametrize("kind", ["klamm", pytest.param("kafka", marks=pytest.mark.long)])
 def test_the_size_of_a_decompressed_record_is_limited(tmp_path, kind):
     cluster = Cluster(tmp_path, NEWEST, [COMBINED], static=True, settings={"max.decompressed.message.bytes": 1007})
     [node] = cluster.nodes
-    if kind == "Kafka":
-        node.format()
-    else:
-        subprocess.run([*node.command(kind), "format"], check=True)
-    node.start(kind)
+    node.format_as(kind)
+    node.start_as(kind)
     cluster.settle()
     cluster.create("orders", 1, 1)
 
@@ -115,11 +106,11 @@ def test_the_bootstrap_records_of_kafka_reach_the_log(tmp_path):
     """Kafka 4.4 formats with the first users in the bootstrap snapshot. Other nodes learn only what the log has."""
     cluster = Cluster(tmp_path, NEWEST, ["controller", "broker"], static=False, secured=True)
     controller, broker = cluster.nodes
-    controller.format(*cluster.options)
-    subprocess.run([*broker.command("Klamm"), "format", "--cluster-id", CLUSTER_ID], check=True)
+    controller.format_as("kafka", *cluster.options)
+    broker.format_as("klamm")
 
     for node in cluster.nodes:
-        node.start("Klamm")
+        node.start_as("klamm")
     eventually("the broker knows the users", lambda: "client" in cluster.klamm("users", "list").stdout)
 
 
@@ -138,28 +129,28 @@ def test_snapshots_pass_in_both_directions(tmp_path, version, static):
         known = set(controller.folder.glob("a/*/*.checkpoint"))
         eventually("a new snapshot", lambda: set(controller.folder.glob("a/*/*.checkpoint")) - known)
 
-    controller.format(*cluster.options)
-    controller.start("Kafka")
+    controller.format_as("kafka", *cluster.options)
+    controller.start_as("kafka")
     controller.wait_for_start()
     wait_for_snapshot()
-    subprocess.run([*broker.command("Klamm"), "format", "--cluster-id", CLUSTER_ID], check=True)
-    broker.start("Klamm")
+    broker.format_as("klamm")
+    broker.start_as("klamm")
     cluster.settle()  # the login needs the users of the snapshot
-    assert "replaced by the leader's snapshot" in broker.process.output()
+    assert "replaced by the leader's snapshot" in broker.output()
 
     # Klamm's broker creates the internal topics, and Kafka's authorizer allows it
     cluster.create("orders", 1, 1, {"retention.ms": "86400123"})
     cluster.admin("create_acls", [AclBinding("topic", "orders", "literal", "User:client", "*", "all", "allow")])
     commit(cluster, "orders", "first")
 
-    controller.process.stop()
-    controller.start("Klamm")
+    controller.stop()
+    controller.start_as("klamm")
     cluster.settle()
-    broker.process.stop()
-    controller.process.wait_until("a snapshot", lambda: "metadata snapshot written" in controller.process.output())
+    broker.stop()
+    controller.wait_until("a snapshot", lambda: "metadata snapshot written" in controller.output())
 
     shutil.rmtree(broker.folder / "metadata/__cluster_metadata-0")
-    broker.start("Kafka")
+    broker.start_as("kafka")
     cluster.settle()
     assert fetched_snapshot()
     assert "86400123" in cluster.klamm("topics", "describe", "orders", "-o", "json").stdout
@@ -169,11 +160,11 @@ def test_snapshots_pass_in_both_directions(tmp_path, version, static):
 
 @pytest.mark.long
 def test_an_old_cluster_is_refused_upgraded_exchanged_and_finished(tmp_path):
-    cluster = Cluster(tmp_path, "3.9.1", [COMBINED], static=True, settings=ONE_REPLICA, level="3.6")
+    cluster = Cluster(tmp_path, "3.9.1", [COMBINED], static=True, settings=ONE_REPLICA)
     [node] = cluster.nodes
-    node.file.write_text(node.file.read_text().replace(f",{node.folder}/b", ""))  # 3.6 has one directory
-    node.format(*cluster.options)
-    node.start("Kafka")
+    node.settings["log.dirs"] = node.folder / "a"  # 3.6 has one directory
+    node.format_as("kafka", "--release-version", "3.6")
+    node.start_as("kafka")
     node.wait_for_start()
 
     def files():
@@ -190,20 +181,20 @@ def test_an_old_cluster_is_refused_upgraded_exchanged_and_finished(tmp_path):
     del producer
 
     assert "kafka-features upgrade" in cluster.klamm("migrate", "check", check=False).stdout
-    node.process.stop()
+    node.stop()
     before = files()
-    assert "metadata.version 14" in refusal(*node.command("Klamm"))
+    assert "metadata.version 14" in refusal(node.file)
     assert files() == before
 
-    node.start("Kafka")
+    node.start_as("kafka")
     node.wait_for_start()
     assert "was upgraded" in cluster.tool("FeatureCommand", "upgrade", "--metadata", "3.7")
     cluster.settle()
     assert "does not run Klamm" in cluster.klamm("migrate", "finish", check=False).stderr
-    node.process.stop()
+    node.stop()
 
     registry = f"127.0.0.1:{ports(1)[0]}"
-    node.start("Klamm", "--override", f"klamm.registry.listener={registry}")
+    node.start_as("klamm", {"klamm.registry.listener": registry})
     assert cluster.settle()["stage"] == "trial"
     commit(cluster, "orders", "trial")
     eventually("the schema", lambda: http("GET", f"http://{registry}/schemas/ids/41")[1].get("schema") == '"string"')
@@ -217,8 +208,8 @@ def test_an_old_cluster_is_refused_upgraded_exchanged_and_finished(tmp_path):
     cluster.create("durable", 1, 1, {"klamm.durability": "fsync"})
     assert "was upgraded" in cluster.tool("FeatureCommand", "upgrade", "--feature", "kraft.version=1")
 
-    node.process.kill()
-    node.start("Klamm", "--override", "controller.quorum.voters=")
+    node.kill()
+    node.start_as("klamm", {"controller.quorum.voters": ""})
     assert cluster.settle()["stage"] == "finished"
     commit(cluster, "orders", "finished")
     assert [one.value() for one in cluster.read("orders", 1)] == [b"Kafka", b"trial", b"finished"]

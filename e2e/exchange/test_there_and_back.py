@@ -1,14 +1,13 @@
 """Real Kafka becomes Klamm node by node, and then Kafka again, while applications run."""
 
 import re
-import subprocess
 from pathlib import Path
 
 import pytest
 from confluent_kafka import ConsumerGroupTopicPartitions
 from confluent_kafka.admin import AclBinding
 from harness import Process, eventually
-from nodes import COMBINED, NEWEST, OPEN_AUTHORIZER, Cluster, java
+from mixed_cluster import COMBINED, NEWEST, OPEN_AUTHORIZER, Cluster, java, refusal
 from zookeeper import ZooKeeperMigration
 
 pytestmark = pytest.mark.long
@@ -105,25 +104,25 @@ def there_and_back(cluster, groups, in_each_state=lambda: None, kills_controller
     print(cluster.klamm("migrate", "check", "--config", order[0].file).stdout)
 
     # the same order on the way back gives other mixed states, such as Kafka's brokers with Klamm's controllers
-    steps = [(node, kind) for kind in ("Klamm", "Kafka") for node in order]
+    steps = [(node, kind) for kind in ("klamm", "kafka") for node in order]
     for step, (node, kind) in enumerate(steps):
         if step % 3 == 1:
-            node.process.kill()
+            node.kill()
         else:
-            node.process.stop()
-        node.start(kind)
+            node.stop()
+        node.start_as(kind)
         cluster.settle()
         cluster.elect_preferred_leaders()
         applications.wait_for_progress()
-        if kind == "Klamm" and node in cluster.brokers:
-            settings = cluster.klamm("cluster", "config", "--broker", str(node.id)).stdout
+        if kind == "klamm" and node in cluster.brokers:
+            settings = cluster.klamm("cluster", "config", "--broker", str(node.number)).stdout
             assert re.search(r"klamm\.flush\.periodic +true", settings), settings
 
         if kills_controller and len({one.kind for one in cluster.nodes}) > 1:
             active = cluster.active_controller()
-            active.process.kill()
+            active.kill()
             applications.wait_for_progress()
-            active.start(active.kind)
+            active.start_as(active.kind)
             cluster.settle()
 
         cluster.create(f"step-{step}", 1, 3)
@@ -135,11 +134,11 @@ def there_and_back(cluster, groups, in_each_state=lambda: None, kills_controller
     applications.stop_and_check()
     assert all(len(cluster.read(f"step-{step}", 1)) == 1 for step in range(len(steps)))
     assert not list(cluster.folder.glob("*/metadata/step-*")), "Kafka finds no partition in metadata.log.dir"
-    for log in cluster.folder.glob("node-*/*-Kafka.log"):
+    for log in cluster.folder.glob("node-*/*-kafka.log"):
         assert not KAFKA_FAILS.findall(log.read_text()), log
 
     # a new epoch can fail a commit, so no change of the coordinator may start one
-    logs = "".join(log.read_text() for log in cluster.folder.glob("node-*/*-Kafka.log"))
+    logs = "".join(log.read_text() for log in cluster.folder.glob("node-*/*-kafka.log"))
     assert len(re.findall(r"\[GroupId consumer\] Bumped group epoch", logs)) == groups.count("consumer")
 
 
@@ -182,13 +181,13 @@ def test_3_9_that_came_from_zookeeper(tmp_path):
     # with ZooKeeper, a broker formats only its log.dirs
     cluster = Cluster(tmp_path, "3.9.1", ["broker"] * 3 + ["controller"], static=True, settings=SETTINGS)
     for node in cluster.brokers:
-        node.file.write_text(re.sub("metadata.log.dir=.*", "", node.file.read_text()))
+        node.settings.pop("metadata.log.dir", None)
     first = cluster.brokers[0]
     old = [f"written with ZooKeeper {number}" for number in range(100)]
 
     def check_refusal(reason):
-        start = subprocess.run(first.command("Klamm"), capture_output=True, text=True, timeout=120)
-        assert start.returncode == 1 and reason in start.stderr, start.stderr
+        first.write_settings()  # those for KRaft; Kafka runs on with the ones that it has read
+        assert reason in refusal(first.file)
 
     def check_old_records():
         assert sorted(one.value().decode() for one in cluster.read("old")) == sorted(old)

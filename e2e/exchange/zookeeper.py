@@ -1,9 +1,10 @@
 """Takes a cluster of Kafka 3.9 through the migration from ZooKeeper to KRaft (KIP-866)."""
 
+import re
 import subprocess
 
 from harness import Process, ports, write_properties
-from nodes import CLUSTER_ID
+from mixed_cluster import java
 
 
 class ZooKeeperMigration:
@@ -23,21 +24,23 @@ class ZooKeeperMigration:
         settings = {"dataDir": folder / "zookeeper", "admin.enableServer": False}
         settings |= {"clientPortAddress": "127.0.0.1", "clientPort": self.port}
         file = write_properties(folder / "zookeeper.properties", settings)
-        command = [*self.cluster.java, "org.apache.zookeeper.server.ZooKeeperServerMain", file]
+        command = [*java(self.cluster.artifact), "org.apache.zookeeper.server.ZooKeeperServerMain", file]
         self.zookeeper = Process(command, folder / "zookeeper.log").start()
         # it opens its port before it accepts sessions
         self.zookeeper.wait_until("ZooKeeper has started", lambda: "ZooKeeper audit is" in self.zookeeper.output())
 
-        shell = [*self.cluster.java, "org.apache.zookeeper.ZooKeeperMain", "-server", self.address]
-        script = f'create /cluster\ncreate /cluster/id {{"version":"1","id":"{CLUSTER_ID}"}}\nquit\n'
+        for node in self.controllers:
+            node.format_as("kafka")
+        [cluster_id] = re.findall("cluster.id=(.*)", (self.controllers[0].folder / "a/meta.properties").read_text())
+
+        shell = [*java(self.cluster.artifact), "org.apache.zookeeper.ZooKeeperMain", "-server", self.address]
+        script = f'create /cluster\ncreate /cluster/id {{"version":"1","id":"{cluster_id}"}}\nquit\n'
         subprocess.run(shell, input=script, text=True, check=True, capture_output=True)
 
         self.restart(self.cluster.brokers, self.connection | {"process.roles": "", "controller.listener.names": ""})
 
     def enter_dual_write(self):
         """Afterwards the brokers run in KRaft mode, and the controllers still write to ZooKeeper."""
-        for node in self.controllers:
-            node.format()
         self.restart(self.controllers, self.migrating)
 
         self.restart(self.cluster.brokers, self.migrating | {"process.roles": "", "inter.broker.protocol.version": 3.9})
@@ -50,15 +53,14 @@ class ZooKeeperMigration:
         self.zookeeper.stop()
 
     def wait_for_controller(self, text):
-        self.zookeeper.wait_until(text, lambda: any(text in node.process.output() for node in self.controllers))
+        self.zookeeper.wait_until(text, lambda: any(text in node.output() for node in self.controllers))
 
     def restart(self, nodes, overrides):
         for node in nodes:
-            if node.process:
-                node.process.stop()
+            if node.starts:
+                node.stop()
 
-        options = [word for name, value in overrides.items() for word in ("--override", f"{name}={value}")]
         for node in nodes:
-            node.start("Kafka", *options)
+            node.start_as("kafka", overrides)
         for node in nodes:
             node.wait_for_start()

@@ -30,7 +30,7 @@ class Member(NamedTuple):
 
 
 class Node(Process):
-    """`kind` is `klamm` or `kafka`. `KLAMM_BROKER` in `env` names another program of Klamm."""
+    """`kind` is `klamm` or `kafka`. `KLAMM_BROKER` in `env` names another program of Klamm, and `JARS` of Kafka."""
 
     def __init__(
         self,
@@ -43,11 +43,15 @@ class Node(Process):
         self.folder = Path(folder)
         self.file = self.folder / "broker.properties"
         self.number = number
-        self.kind = kind
 
-        command = [LAUNCHER, "start", kind, folder, *(["--", *java_options] if java_options else [])]
         variables = {"KLAMM_BROKER": str(PROGRAMS / "klamm-broker"), **(env or {})}
-        super().__init__(command, self.folder / "broker.log", variables)
+        super().__init__([], self.folder / "broker.log", variables)
+        self.use(kind, java_options)
+
+    def use(self, kind: str, java_options: Sequence[str] = ()) -> None:
+        """Chooses the program for the next `configure` and `start`. The folder stays."""
+        self.kind = kind
+        self.command = [LAUNCHER, "start", kind, self.folder, *(["--", *java_options] if java_options else [])]
 
     def configure(self, members: Sequence[Member], more: str, static_quorum: bool = False) -> None:
         """Writes the settings. The lines of `more` are added, and replace settings with the same name."""

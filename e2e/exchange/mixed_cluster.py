@@ -5,17 +5,16 @@ import os
 import re
 import subprocess
 import time
-from functools import cached_property
 from pathlib import Path
 
 from confluent_kafka import Consumer, KafkaError, KafkaException, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
-from harness import Process, eventually, install, klamm, ports, program, write_properties
+from harness import eventually, install, klamm, ports, program, write_properties
+from harness.nodes import Member, Node, lines
 
-CLUSTER_ID = "a2xhbW0tZXhjaGFuZ2UtMQ"
 COMBINED = "broker,controller"
 NEWEST = "4.4.0"
-JAVA = ["java", "-Xmx384M", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData"]
+JAVA = ["-Xmx384M", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData"]
 JAVA += ["-Dorg.slf4j.simpleLogger.showDateTime=true", "-Dorg.slf4j.simpleLogger.dateTimeFormat=HH:mm:ss.SSS"]
 NOT_REGISTERED = "RegistrationResponseHandler: channel manager timed out"
 LOGGER = "org.slf4j:slf4j-simple:1.7.36"
@@ -41,10 +40,22 @@ SMALL = {
 }
 
 
-def java(*artifacts):
-    """The command of a JVM with these artifacts of Kafka."""
-    jars = install.maven(artifacts[0].replace(":", "-"), LOGGER, *(f"org.apache.kafka:{one}" for one in artifacts))
-    return [*JAVA, "-cp", f"{jars}/slf4j-simple-1.7.36.jar:{jars}/*"]
+def class_path(artifact):
+    jars = install.maven(artifact.replace(":", "-"), LOGGER, f"org.apache.kafka:{artifact}")
+    return f"{jars}/slf4j-simple-1.7.36.jar:{jars}/*"
+
+
+def java(artifact):
+    """The command of a JVM with this artifact of Kafka."""
+    return ["java", *JAVA, "-cp", class_path(artifact)]
+
+
+def refusal(file):
+    """Returns the reason why Klamm does not start with this file."""
+    command = [*AS_USER, program("klamm-broker"), "--config", file]
+    result = subprocess.run(command, capture_output=True, text=True, timeout=120)
+    assert result.returncode == 1, result.stderr
+    return result.stderr
 
 
 def stable_offset(consumer, partition):
@@ -58,86 +69,80 @@ def stable_offset(consumer, partition):
     return offsets[1]
 
 
-class Node:
-    def __init__(self, cluster, number, roles):
+class MixedNode(Node):
+    """A broker has two log directories, and each second node has another one for the metadata."""
+
+    def __init__(self, cluster, member, shared):
+        super().__init__(cluster.folder / f"node-{member.number}", member.number, env=cluster.environment)
         self.cluster = cluster
-        self.id = number
-        self.roles = roles
-        self.folder = cluster.folder / f"node-{number}"
-        self.file = self.folder / "server.properties"
-        self.client_port, self.controller_port = ports(2)
-        self.kind = None
-        self.process = None
         self.starts = 0
 
-    def configure(self, shared):
-        listeners = {"broker": f"CLIENTS://127.0.0.1:{self.client_port}"}
-        listeners["controller"] = f"CONTROLLER://127.0.0.1:{self.controller_port}"
-        own = {"node.id": self.id, "process.roles": self.roles, "log.dirs": f"{self.folder}/a"}
-        own["listeners"] = ",".join(listeners[role] for role in self.roles.split(","))
-        if "broker" in self.roles:
-            own["log.dirs"] += f",{self.folder}/b"
-        if self.id % 2 == 0:
+        listeners = {"CLIENTS": member.clients, "CONTROLLER": member.controllers}
+        own = {"listeners": ",".join(f"{name}://{member.host}:{port}" for name, port in listeners.items() if port)}
+        own["log.dirs"] = f"{self.folder}/a,{self.folder}/b" if member.clients else f"{self.folder}/a"
+        if self.number % 2 == 0:
             own["metadata.log.dir"] = self.folder / "metadata"
-        self.folder.mkdir()
-        write_properties(self.file, shared | own)
+        self.settings = shared | own
+        self.write_settings()
 
-    def format(self, *options):
-        command = ["kafka.tools.StorageTool", "format", "--cluster-id", CLUSTER_ID, "--config", self.file, *options]
-        result = subprocess.run([*self.cluster.java, *command], capture_output=True, text=True)
-        assert result.returncode == 0, result.stdout + result.stderr
+    def write_settings(self, overrides=None):
+        self.configure(self.cluster.members, lines(self.settings | (overrides or {})), self.cluster.static)
 
-    def command(self, kind):
-        if kind == "Klamm":
-            return [*AS_USER, program("klamm-broker"), "--config", self.file]
-        return [*self.cluster.java, *self.cluster.kafka_opts, "kafka.Kafka", self.file]
+    def prepare(self, kind, overrides=None):
+        self.use(kind, [*JAVA, *self.cluster.kafka_opts])
+        if kind == "kafka":
+            self.env["JARS"] = class_path(self.cluster.artifact)
+        else:
+            self.command = [*AS_USER, *self.command]
+        self.write_settings(overrides)
 
-    def start(self, kind, *options):
-        print(time.strftime("%T"), f"node {self.id} starts {kind}", flush=True)
+    def format_as(self, kind, *options):
+        self.prepare(kind)
+        self.format(*options)
+
+    def start_as(self, kind, overrides=None):
+        """`overrides` are settings for this start. Each start has its own log, so `output` has no earlier ones."""
+        print(time.strftime("%T"), f"node {self.number} starts {kind}", flush=True)
+        self.prepare(kind, overrides)
         if self.cluster.deletes_quorum_state:
             for file in self.folder.glob("*/*/quorum-state"):
                 file.unlink()
-        self.kind = kind
+
         self.starts += 1
-        log = self.folder / f"{self.starts}-{kind}.log"
-        self.process = Process([*self.command(kind), *options], log, self.cluster.environment).start()
+        self.log = self.folder / f"{self.starts}-{kind}.log"
+        (self.folder / "broker.log").unlink(missing_ok=True)
+        (self.folder / "broker.log").symlink_to(self.log)
+        self.start()
 
     def wait_for_start(self):
-        text = r"Kafka Server started|KafkaServer id=\d+\] started" if self.kind == "Kafka" else "listening"
-        self.process.wait_until(f"node {self.id} has started", lambda: re.search(text, self.process.output()))
+        text = r"Kafka Server started|KafkaServer id=\d+\] started" if self.kind == "kafka" else "listening"
+        self.wait_until(f"node {self.number} has started", lambda: re.search(text, self.output()))
 
 
 class Cluster:
-    def __init__(self, folder, version, roles, static, secured=False, settings=None, level=None):
+    def __init__(self, folder, version, roles, static, secured=False, settings=None):
         self.folder = folder
         self.version = version
+        self.artifact = f"kafka_2.13:{version}"
+        self.static = static
+        self.options = []
         self.kafka_opts = []
         self.environment = {}
         self.deletes_quorum_state = False
-        self.nodes = [Node(self, number, one) for number, one in enumerate(roles, 1)]
-        self.brokers = [node for node in self.nodes if "broker" in node.roles]
-        self.client = {"bootstrap.servers": ",".join(f"127.0.0.1:{node.client_port}" for node in self.brokers)}
+        self.members = [
+            Member(number, *(ports(1)[0] if role in own else None for role in ("broker", "controller")))
+            for number, own in enumerate(roles, 1)
+        ]
+        self.client = {"bootstrap.servers": ",".join(f"127.0.0.1:{one.clients}" for one in self.members if one.clients)}
         write_properties(folder / "client.properties", self.client)
         write_properties(folder / "admin.properties", self.client)
 
-        shared = SMALL | {"controller.listener.names": "CONTROLLER", "inter.broker.listener.name": "CLIENTS"}
+        shared = SMALL | {"inter.broker.listener.name": "CLIENTS"}
         shared["listener.security.protocol.map"] = "CLIENTS:PLAINTEXT,CONTROLLER:PLAINTEXT"
-        voters = {node.id: f"127.0.0.1:{node.controller_port}" for node in self.nodes if "controller" in node.roles}
-        self.options = ["--release-version", level] if level else []
-        if static:
-            shared["controller.quorum.voters"] = ",".join(f"{number}@{at}" for number, at in voters.items())
-        else:
-            shared["controller.quorum.bootstrap.servers"] = ",".join(voters.values())
-            initial = (f"{number}@{at}:ZGlyZWN0b3J5LW9mLW5v{number}A" for number, at in voters.items())
-            self.options += ["--initial-controllers", ",".join(initial)]
         if secured:
             shared |= self.secure()
-        for node in self.nodes:
-            node.configure(shared | (settings or {}))
-
-    @cached_property
-    def java(self):
-        return java(f"kafka_2.13:{self.version}")
+        self.nodes = [MixedNode(self, member, shared | (settings or {})) for member in self.members]
+        self.brokers = [node for node in self.nodes if node.member.clients]
 
     def secure(self):
         """Returns the settings for mutual TLS at the controllers, SCRAM from a JAAS file at the brokers, and ACLs."""
@@ -166,11 +171,11 @@ class Cluster:
             "super.users": "User:admin;User:CN=broker",
         }
 
-    def start(self, nodes=None):
-        for node in nodes or self.nodes:
-            node.format(*self.options)
-        for node in nodes or self.nodes:
-            node.start("Kafka")
+    def start(self):
+        for node in self.nodes:
+            node.format_as("kafka", *self.options)
+        for node in self.nodes:
+            node.start_as("kafka")
         self.settle()
         return self
 
@@ -198,21 +203,21 @@ class Cluster:
 
     def settle(self):
         """Waits until `klamm migrate check` allows the next stop, and returns its report."""
-        started = [node for node in self.nodes if node.process]
+        started = [node for node in self.nodes if node.starts]
 
         def report():
             for node in started:
                 node.wait_for_start()
             time.sleep(0.5)  # each attempt starts a program
             found = json.loads(self.klamm("migrate", "check", "-o", "json").stdout)
-            can_tell = any(node.kind == "Klamm" for node in self.brokers)
-            expected = {node.id: node.kind if can_tell or node in self.brokers else "unknown" for node in started}
+            can_tell = any(node.kind == "klamm" for node in started if node in self.brokers)
+            expected = {n.number: n.kind.title() if can_tell or n in self.brokers else "unknown" for n in started}
             shown = {one["node"]: one["runs"].split()[0] for one in found["nodes"]}
             for node in started:
                 # the guide's remedy for a controller of Kafka that has given up its registration
-                if shown.get(node.id) != expected[node.id] and NOT_REGISTERED in node.process.output():
-                    node.process.stop()
-                    node.start(node.kind)
+                if shown.get(node.number) != expected[node.number] and NOT_REGISTERED in node.output():
+                    node.stop()
+                    node.start_as(node.kind)
             assert shown == expected, found["nodes"]
             return found
 
