@@ -84,7 +84,7 @@ impl Resyncs {
 
         self.restart = None;
         snapshots.list(listed);
-        if archive_setting(&self.config).is_some() {
+        if hides_removals(&self.config) {
             snapshots.mark_all_archived();
         }
         Ok(())
@@ -108,7 +108,7 @@ impl Resyncs {
             table.successor.is_some() && table.successor != known.and_then(|known| known.successor);
         // While the setting lasts, the worker has a doubt that names it.
         let is_former_archive =
-            known.is_some_and(|known| known.was_archived) && archive_setting(&self.config).is_none();
+            known.is_some_and(|known| known.was_archived) && !hides_removals(&self.config);
         let is_continuous = !was_emptied && !is_replaced && !is_former_archive;
 
         if let Some(id) = self.requests.remove(&name.to_string()).filter(|id| Some(id) != last_id) {
@@ -203,6 +203,11 @@ fn archive_setting(config: &Config) -> Option<String> {
     let keeps_partitions = config.settings.flag(&IGNORES_DROPPED_PARTITIONS);
     skipping_setting(config, ["d", "t"])
         .or_else(|| keeps_partitions.then(|| format!("{}=true", IGNORES_DROPPED_PARTITIONS.name)))
+}
+
+/// A skipped truncate does not count, because [`KnownTable::was_emptied`] records each one.
+fn hides_removals(config: &Config) -> bool {
+    config.settings.list(&SKIPPED).contains(&"d") || config.settings.flag(&IGNORES_DROPPED_PARTITIONS)
 }
 
 pub fn source_table(config: &Config, table: &ListedTable) -> SourceTable {

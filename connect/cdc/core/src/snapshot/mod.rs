@@ -43,7 +43,7 @@ pub struct KnownTable {
     /// A truncate was skipped since its last resync began, so its copies may be the only place with those rows.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub was_emptied: bool,
-    /// The settings have made its copies archives at some time since its last resync began.
+    /// Its deletes or dropped partitions were skipped at some time since its last resync began.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub was_archived: bool,
 }

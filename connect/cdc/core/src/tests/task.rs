@@ -192,6 +192,18 @@ async fn the_first_resync_of_a_former_archive_needs_consent() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_table_that_was_never_truncated_is_no_former_archive() {
+    const SETTINGS: &str = "table.include.list=s.a klamm.reread.on.alter=true";
+    let pipeline = Pipeline::with_rows();
+    pipeline.run(&format!("{SETTINGS} skipped.operations=t"), 9).await;
+
+    pipeline.server.0.lock().identity = "altered".into();
+    let mut task = pipeline.start(&format!("{SETTINGS} skipped.operations=none")).await.unwrap();
+    pipeline.poll(&mut task, 9).await;
+    assert_eq!(snapshot_events(&mut task), "began s.a, ended s.a");
+}
+
+#[tokio::test(start_paused = true)]
 async fn the_resync_after_a_dropped_partition_needs_consent_and_tells_other_consumers() {
     const SETTINGS: &str = "table.include.list=s.a klamm.reread.on.alter=true";
     let pipeline = Pipeline::with_rows();
