@@ -165,13 +165,19 @@ impl Resyncs {
         self.remarks.state_fact("last repeated snapshot", format!("{}, because {cause}", table.name));
         self.began_at.insert(table.name.clone(), Instant::now());
 
+        // The resync clears the notice that says this.
+        let addition = if self.remarks.has_drift(&table.name.to_string(), alterations::DROPPED_PARTITION) {
+            ", after a partition was dropped, which klamm.ignore.dropped.partitions=true would accept"
+        } else {
+            ""
+        };
         self.events.push(SnapshotEvent::Began {
             table: source_table(&self.config, table),
             id: id.clone(),
             has_missed_deletes: self.restart.as_ref().is_some_and(|restart| restart.has_missed_deletes)
                 || alterations::has_missed_deletes(&self.remarks, &table.name, &cause),
             is_cascade: cause == alterations::CASCADED,
-            cause,
+            cause: cause + addition,
             is_same_database: may_delete
                 && self.restart.as_ref().is_none_or(|restart| restart.is_same_database),
         });

@@ -214,8 +214,9 @@ async fn the_resync_after_a_dropped_partition_needs_consent_and_tells_other_cons
 
     let events = pipeline.start(SETTINGS).await.unwrap().take_snapshot_events();
     assert!(matches!(
-        events[0],
-        SnapshotEvent::Began { is_same_database: false, has_missed_deletes: true, .. }
+        &events[0],
+        SnapshotEvent::Began { is_same_database: false, has_missed_deletes: true, cause, .. }
+            if cause.contains("klamm.ignore.dropped.partitions")
     ));
 }
 
