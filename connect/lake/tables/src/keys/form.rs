@@ -235,7 +235,8 @@ impl Forms {
 
     /// Spells a key in another schema of `JsonConverter`, if only the names of renamed fields differ.
     pub fn rename_key(&self, key: &[u8], from: &EnvelopeSchema, to: &EnvelopeSchema) -> Option<Vec<u8>> {
-        let (own, others) = (from.fields()?, to.fields()?);
+        let own = from.fields()?;
+        let others = to.fields()?;
         let envelope = json::parse(key).ok()?;
         let payload = envelope.get("payload")?;
 
