@@ -6,7 +6,10 @@ use crate::output;
 use anyhow::{Context, bail};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use klamm_operator_api::{Cluster, Schema};
-use klamm_plan::schema::{Wanted, conflicts, in_order, title};
+use klamm_plan::{
+    schema::{Wanted, conflicts, in_order, title},
+    tenancy::Tenancy,
+};
 use klamm_registry_client::{Definition, Error, LATEST, Registered, Registry, Reply, Transport};
 use klamm_registry_formats::{self as formats, Level};
 use serde::{Deserialize, Serialize};
@@ -26,8 +29,13 @@ pub(super) async fn of_manifest(
 ) -> anyhow::Result<Vec<(String, Effect)>> {
     let namespace =
         |object: &ObjectMeta| anyhow::Ok(kubectl.in_namespace_of(object)?.namespace().map(str::to_owned));
+    let mut placed = manifest.schemas.clone();
+    for schema in &mut placed {
+        schema.metadata.namespace = namespace(&schema.metadata)?;
+    }
+
     let mut by_cluster: BTreeMap<_, Vec<&Schema>> = BTreeMap::new();
-    for schema in &manifest.schemas {
+    for schema in &placed {
         let reference = &schema.spec.cluster_ref;
         let within = reference.namespace.clone().or(namespace(&schema.metadata)?);
         by_cluster.entry((within, &reference.name)).or_default().push(schema);
@@ -68,6 +76,18 @@ async fn effects(
         }
         Some(_) => {}
     }
+
+    let tenancy = desired.or(current.as_ref()).map(|cluster| Tenancy::new(&cluster.spec));
+    for schema in schemas {
+        if let Some(Err(refused)) = tenancy.as_ref().map(|tenancy| tenancy.admit_schema(schema)) {
+            return refusal(format!(
+                "Schema {}: {}",
+                schema.metadata.name.as_deref().unwrap_or_default(),
+                refused.message
+            ));
+        }
+    }
+
     let running = current.filter(|cluster| cluster.spec.registry.is_some());
     compare(schemas, Registry(Preview { kubectl, running, answers: BTreeMap::new(), tenant: None })).await
 }
@@ -116,7 +136,7 @@ async fn effects_for_tenant(
     if !effects.is_empty() {
         let detail = format!(
             "you cannot read the registry, so each Schema is compared only with its applied version, and without \
-             spec.compatibility as {DEFAULT_LEVEL}"
+             spec.compatibility as {DEFAULT_LEVEL}; the Cluster's name and your prefix are not checked"
         );
         effects.push(Effect { action: "warn", detail });
     }
