@@ -614,6 +614,15 @@ groups:
       summary: "The operator cannot do its work"
       description: "Number of reconciliations. The rate is {{ $value | humanize }} per second."
       runbook: "Look for `RequestFailed` or `Refused` in the conditions, and at the operator's log."
+  - alert: KlammReplicationBucketUnused
+    expr: "(klamm_health{check=\"replication-bucket\",severity=\"warning\"} or last_over_time(klamm_health{check=\"replication-bucket\",severity=\"warning\"}[130s]) and on (job, instance) up == 0) == 1"
+    for: 10m
+    labels:
+      severity: warning
+    annotations:
+      summary: "Replication does not use its bucket"
+      description: "Records reach the followers over the network, which costs cross-zone traffic. None is at risk."
+      runbook: "`klamm doctor` shows the error. Check the bucket's URL, keys, permissions and region (docs/guides/cross-zone.md, section replicate-through-a-bucket). Brokers return to it by themselves."
   - alert: KlammRequestMemoryLow
     expr: "(klamm_memory_requests_free_bytes or last_over_time(klamm_memory_requests_free_bytes[130s]) and on (job, instance) up == 0) < 0.1 * (klamm_memory_requests_bytes or last_over_time(klamm_memory_requests_bytes[130s]) and on (job, instance) up == 0)"
     for: 10m

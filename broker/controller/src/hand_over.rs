@@ -16,7 +16,7 @@ use futures::{StreamExt, stream::FuturesUnordered};
 use klamm_client::ClientError;
 use klamm_metadata::{
     Endpoint, Record,
-    decide::{LedPartition, Rules, hand_overs},
+    decide::{LedPartition, Rules, hand_overs, has_replication_bucket},
     sessions::SessionEvent,
 };
 use klamm_private::HandOverOrder;
@@ -24,6 +24,7 @@ use klamm_protocol::{
     EndQuorumEpochRequest, EndQuorumEpochResponse,
     end_quorum_epoch_request::{PartitionData, TopicData},
 };
+use klamm_replication::transit::TRANSFER_MAX;
 use klamm_types::{BrokerId, Str};
 use klamm_world::World;
 use std::{
@@ -85,10 +86,18 @@ impl Controller {
         &self.context.hand_over_client.orders
     }
 
-    /// The maximum time for a hand-over, with the measured delays.
+    /// The maximum time for a hand-over, with the measured delays. A leader cannot cut a follower's download short.
     #[must_use]
     pub fn hand_over_max(&self) -> Duration {
-        if mutants::FixedHandOverLimits.active() { HAND_OVER_MAX } else { self.stretch(HAND_OVER_MAX) }
+        let limit =
+            if mutants::FixedHandOverLimits.active() { HAND_OVER_MAX } else { self.stretch(HAND_OVER_MAX) };
+        limit + self.download_max()
+    }
+
+    /// The time for which a follower may be busy with the replication bucket.
+    fn download_max(&self) -> Duration {
+        let has_bucket = has_replication_bucket(&self.context.broker_sessions.image());
+        if has_bucket && !mutants::PaceHandOver.active() { TRANSFER_MAX } else { Duration::ZERO }
     }
 
     /// Makes a decision that may elect new leaders. The current leaders hand over first.

@@ -1,6 +1,8 @@
 //! The seeded bugs of this crate.
 
 klamm_types::mutants! {
+    /// A hand-over does not allow for the replication bucket: the leader goes on pacing and uploading.
+    PaceHandOver,
     /// A planned election chooses a paused replica, which lacks the last records.
     MoveToSilentReplica,
     /// A leader without a controller listener is replaced without a hand-over.

@@ -8,6 +8,10 @@ use klamm_records::Batches;
 use klamm_replication::{DAMAGED_LOG_START, EpochEnd, Event, Proposal, ProposalResult, ThrottleEffect};
 use klamm_storage::{Removal, StorageError};
 use klamm_types::{BrokerId, Bytes, LeaderEpoch, Now, Offset};
+use std::time::Duration;
+
+/// A consumer that has not fetched for this long is gone. An idle one's session reads each partition far more often.
+const CONSUMER_SILENCE_MAX: Duration = Duration::from_secs(60);
 
 /// The position from which a follower fetches next.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -25,6 +29,8 @@ pub struct FetchPosition {
     pub throttled: ThrottleEffect,
     /// True if there is no disk space for more records.
     pub is_full: bool,
+    /// Consumers read from this replica, so it needs each new high watermark at once.
+    pub has_consumers: bool,
 }
 
 /// The part of a fetch response for one partition.
@@ -57,6 +63,7 @@ impl Partition {
             high_watermark: self.log.high_watermark(),
             throttled: self.replica.throttled(),
             is_full: self.is_full(),
+            has_consumers: self.last_consumer_fetch.is_some(),
         })
     }
 
@@ -84,6 +91,7 @@ impl Partition {
         if self.replica.is_leader() || sent.epoch != self.replica.epoch() || sent.offset != self.log.end() {
             return;
         }
+        self.last_consumer_fetch.take_if(|last| now.mono.since(*last) > CONSUMER_SILENCE_MAX);
         if let Some(leader) = sent.diverging {
             let own = self.log.end_of_epoch(leader.epoch);
             let own = own.map(|own| EpochEnd { epoch: own.epoch, end: own.end });

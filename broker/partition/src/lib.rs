@@ -53,12 +53,12 @@ pub use outbox::{IsrChange, Outbox, PartitionRequests};
 pub use partition::{Partition, TimestampAndOffset};
 pub use pending::{AppendInfo, PendingProduce, ProduceError, ProduceResult};
 pub use produce_gap::ProduceGaps;
-pub use read::{ANY_REPLICA, FetchClient, FollowerId, PartitionFetch, ReadRequest, ReadResult};
+pub use read::{ANY_REPLICA, FetchClient, FollowerId, Holdback, PartitionFetch, ReadRequest, ReadResult};
 pub use repair::ShortLog;
 pub use response_room::ResponseRoom;
 pub use shards::{LocalPartition, Shards};
 pub use tiered::{ArchiveStart, ArchivedRange};
-pub use topic_traffic::{RequestTotals, TopicCounters, TopicTraffic};
+pub use topic_traffic::{ANY_USER, RackPath, RequestTotals, TopicCounters, TopicTraffic};
 pub use traffic::ClientBytes;
 pub use transactions::Guarded;
 pub use watch::{Interest, PartitionEvent, PartitionKey, Reader, Watch, Watchers};
@@ -174,6 +174,7 @@ impl Shard {
             };
             let result = partition.and_then(|partition| {
                 if let Some(interest) = &item.interest {
+                    interest.set_has_consumers(item.fetch.has_consumers);
                     partition.watch(interest);
                 }
                 partition.read_for_fetch(now, &item, room)

@@ -26,6 +26,18 @@ pub struct PartitionFetch {
     pub last_fetched_epoch: LeaderEpoch,
     /// The start of a follower's log. `NONE` for consumers.
     pub log_start: Offset,
+    /// The client is a follower, and consumers may wait there for the high watermark.
+    pub has_consumers: bool,
+}
+
+/// The records that a follower does not get yet. Its fetch counts all the same, and it gets the offsets.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Holdback {
+    None,
+    /// The leader throttle is exceeded.
+    Throttled,
+    /// The follower's records pile up for the replication bucket.
+    All,
 }
 
 /// A read of one partition.
@@ -36,8 +48,7 @@ pub struct ReadRequest {
     /// The end of the readable records.
     pub limit: Limit,
     pub client: FetchClient,
-    /// True if the leader throttle is exceeded.
-    pub over_rate: bool,
+    pub holdback: Holdback,
     /// Notified of later changes of the partition.
     pub interest: Option<Arc<Interest>>,
     /// True if the log thread may wait for the device. Otherwise [`ReadResult::uncached`] contains the data to load first.
@@ -180,6 +191,10 @@ impl Partition {
         item: &ReadRequest,
         room: ResponseRoom,
     ) -> Result<ReadResult, ErrorCode> {
+        if matches!(item.client, FetchClient::Consumer { .. }) {
+            self.last_consumer_fetch = Some(now.mono);
+        }
+
         let mut result = self.read(now, item, room.left_bytes(), room.is_unused());
         match &mut result {
             Ok(read) => read.fetched = Some(Arc::clone(&self.counters)),
@@ -235,7 +250,11 @@ impl Partition {
             };
         }
         let is_full = matches!(item.client, FetchClient::Follower(_)) && fetch.bytes_max == 0;
-        let held_back = is_full || item.over_rate && nothing.throttled == ThrottleEffect::Waits;
+        let held_back = match item.holdback {
+            Holdback::None => is_full,
+            Holdback::Throttled => is_full || nothing.throttled == ThrottleEffect::Waits,
+            Holdback::All => true,
+        };
         let bytes_max = if held_back { 0 } else { fetch.bytes_max.min(left) };
         if !item.waits
             && bytes_max > 0

@@ -15,7 +15,7 @@ struct Node {
     path: PathBuf,
     settings: ReplicaSettings,
     /// True if the leader throttle is exceeded.
-    over_rate: bool,
+    holdback: Holdback,
 }
 
 impl Drop for Node {
@@ -39,7 +39,7 @@ impl Node {
         let outbox = Arc::new(Outbox::new(world.clone()));
         let shard = Shard::new(world, BrokerId(id), Arc::new(LogDirs::new(vec![dir])), outbox);
         let settings = ReplicaSettings { min_in_sync: 1, ..ReplicaSettings::default() };
-        Self { id: BrokerId(id), shard, path, settings, over_rate: false }
+        Self { id: BrokerId(id), shard, path, settings, holdback: Holdback::None }
     }
 
     fn host(&mut self, role: Role) {
@@ -105,6 +105,7 @@ impl Node {
             current_leader_epoch: at.epoch,
             last_fetched_epoch: at.last_epoch,
             log_start: at.log_start,
+            has_consumers: false,
         };
         let client = FetchClient::Follower(FollowerId { id: self.id, epoch: None });
         let item = ReadRequest {
@@ -112,7 +113,7 @@ impl Node {
             fetch,
             limit: Limit::End,
             client,
-            over_rate: leader.over_rate,
+            holdback: leader.holdback,
             interest: None,
             waits: true,
         };
@@ -149,6 +150,7 @@ impl Node {
             current_leader_epoch: LeaderEpoch(epoch),
             last_fetched_epoch: LeaderEpoch::NONE,
             log_start: Offset::NONE,
+            has_consumers: false,
         };
         let same_rack = same_rack.iter().copied().map(BrokerId).collect();
         let item = ReadRequest {
@@ -156,7 +158,7 @@ impl Node {
             fetch,
             limit: Limit::HighWatermark,
             client: FetchClient::Consumer { same_rack },
-            over_rate: false,
+            holdback: Holdback::None,
             interest: None,
             waits: true,
         };
@@ -473,16 +475,16 @@ async fn a_log_that_starts_within_a_batch_contains_the_whole_batch() {
 async fn a_throttled_follower_waits_unless_it_is_in_sync() {
     let (mut one, mut two) = (Node::new("throttled", 1), Node::new("throttled", 2));
     one.settings.throttled_leader = true;
-    one.over_rate = true;
+    one.holdback = Holdback::Throttled;
     one.lead(0, 0, &[1]);
     two.follow(0, &one);
     one.produce("a");
     two.fetch_from(&mut one);
     assert_eq!(two.ends(), (0, 0), "it is throttled");
-    one.over_rate = false;
+    one.holdback = Holdback::None;
     two.fetch_from(&mut one);
     assert_eq!(two.ends(), (1, 1));
-    one.over_rate = true;
+    one.holdback = Holdback::Throttled;
     one.lead(0, 1, &[1, 2]);
     let second = one.produce("b");
     two.fetch_from(&mut one);

@@ -1,7 +1,7 @@
 //! The bytes and records that clients write and read, by topic.
 
 use klamm_types::{Mono, Str, TopicId};
-use parking_lot::Mutex;
+use parking_lot::{Mutex, RwLock};
 use std::{
     collections::BTreeMap,
     sync::{
@@ -9,6 +9,24 @@ use std::{
         atomic::{AtomicU64, Ordering::Relaxed},
     },
 };
+
+/// Beyond these limits, a user is recorded as [`ANY_USER`].
+const USERS_OF_TOPIC_MAX: usize = 16;
+const DENIED_USERS_MAX: usize = 256;
+const USER_BYTES_MAX: usize = 500;
+
+/// Stands for a user whose name is not known.
+pub const ANY_USER: &str = "";
+
+/// The ways on which records leave the rack of a broker.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RackPath {
+    Follower,
+    FollowerThroughBucket,
+    Consumer,
+    /// It may be in any rack.
+    ConsumerWithoutRack,
+}
 
 /// The counters that the partitions of a topic on this broker share. They do not fall when one of them leaves.
 #[derive(Debug, Default)]
@@ -19,6 +37,8 @@ pub struct TopicCounters {
     pub records_in: AtomicU64,
     pub bytes_out: AtomicU64,
     pub records_out: AtomicU64,
+    /// The bytes of each [`RackPath`].
+    cross_rack: [AtomicU64; 4],
     /// Batches that are not new records of clients: markers, those of coordinators, duplicates and rejected ones.
     other_batches: AtomicU64,
     other_bytes: AtomicU64,
@@ -28,12 +48,27 @@ pub struct TopicCounters {
     failed_fetches: AtomicU64,
     /// The [`Mono`] of the last request of a client, or 0.
     last_use: AtomicU64,
+    users: RwLock<Vec<Str>>,
 }
 
 impl TopicCounters {
     /// Records that a client writes or reads the topic, even if it gets no records.
     pub fn record_use(&self, now: Mono) {
         self.last_use.store(now.0, Relaxed);
+    }
+
+    /// Records who does so.
+    pub fn record_user(&self, user: &str) {
+        let is_known = |users: &[Str]| users.iter().any(|one| **one == *user || **one == *ANY_USER);
+        if is_known(&self.users.read()) {
+            return;
+        }
+
+        let mut users = self.users.write();
+        if !is_known(&users) {
+            let fits = users.len() < USERS_OF_TOPIC_MAX && user.len() <= USER_BYTES_MAX;
+            users.push(Str::from(if fits { user } else { ANY_USER }));
+        }
     }
 
     pub(super) fn count_batch(&self, bytes: u64, records: u64) {
@@ -53,6 +88,15 @@ impl TopicCounters {
         if has_failed {
             self.failed_fetches.fetch_add(1, Relaxed);
         }
+    }
+
+    pub fn count_cross_rack(&self, path: RackPath, bytes: u64) {
+        self.cross_rack[path as usize].fetch_add(bytes, Relaxed);
+    }
+
+    #[must_use]
+    pub fn cross_rack_bytes(&self, path: RackPath) -> u64 {
+        self.cross_rack[path as usize].load(Relaxed)
     }
 
     pub fn count_sent(&self, bytes: u64, records: u64) {
@@ -90,7 +134,8 @@ struct Topics {
     by_id: BTreeMap<TopicId, Arc<TopicCounters>>,
     /// The totals of the topics that have left this broker.
     ended: RequestTotals,
-    last_denial: Option<Mono>,
+    /// The last denial of each user.
+    denials: BTreeMap<Str, Mono>,
 }
 
 impl Topics {
@@ -140,29 +185,39 @@ impl TopicTraffic {
         }
     }
 
-    /// Records that a client was denied its work. One that has asked for a topic still uses it.
-    pub fn record_denial(&self, now: Mono, topic: Option<TopicId>) {
+    pub fn record_user(&self, topic: TopicId, user: &str) {
+        if let Some(counters) = self.0.lock().by_id.get(&topic) {
+            counters.record_user(user);
+        }
+    }
+
+    /// Records that a client was denied its work or its login. One that has asked for a topic still uses it.
+    pub fn record_denial(&self, now: Mono, user: &str, topic: Option<TopicId>) {
         let mut all = self.0.lock();
-        all.last_denial = Some(now);
+        let fits = all.denials.len() < DENIED_USERS_MAX || all.denials.contains_key(user);
+        all.denials
+            .insert(Str::from(if fits && user.len() <= USER_BYTES_MAX { user } else { ANY_USER }), now);
 
         if let Some(counters) = topic.and_then(|id| all.by_id.get(&id)) {
             counters.record_use(now);
+            counters.record_user(user);
         }
     }
 
     #[must_use]
-    pub fn last_denial(&self) -> Option<Mono> {
-        self.0.lock().last_denial
+    pub fn denials(&self) -> BTreeMap<Str, Mono> {
+        self.0.lock().denials.clone()
     }
 
-    /// Returns the topics that clients have used, with the time of the last request.
+    /// Returns the topics that clients have used, with the time of the last request and the users.
     #[must_use]
-    pub fn last_uses(&self) -> Vec<(Str, Mono)> {
+    pub fn last_uses(&self) -> Vec<(Str, Mono, Vec<Str>)> {
         let mut all = self.0.lock();
         all.remove_ended();
 
-        let uses = all.by_id.values().map(|one| (one.topic.clone(), Mono(one.last_use.load(Relaxed))));
-        uses.filter(|(_, time)| time.0 > 0).collect()
+        let used = all.by_id.values().filter(|one| one.last_use.load(Relaxed) > 0);
+        used.map(|one| (one.topic.clone(), Mono(one.last_use.load(Relaxed)), one.users.read().clone()))
+            .collect()
     }
 
     /// Returns the totals of each topic, and under `None` their sum. The sum does not fall when a topic leaves.

@@ -93,10 +93,9 @@ impl Watch {
 pub enum Reader {
     /// Waits for committed records.
     Consumer,
-    /// Waits for appended records. It gets a new high watermark with the next response, but does not wait for it.
+    /// Waits for appended records. It gets a new high watermark with the next response, and waits for it only in
+    /// partitions that consumers read from it (KIP-392).
     Follower,
-    /// A follower from which consumers read (KIP-392). It waits for a new high watermark too, because its consumers do.
-    FollowerWithConsumers,
     /// A DeleteRecords request that waits for the low watermark.
     Deleter,
 }
@@ -109,13 +108,26 @@ pub struct Interest {
     reader: Reader,
     /// True while the watch has the partition among its marked ones, so that it is there only once.
     marked: AtomicBool,
+    /// [`PartitionFetch::has_consumers`](crate::PartitionFetch) of the last read. Only the log thread uses it.
+    has_consumers: AtomicBool,
 }
 
 impl Interest {
     /// Creates the interest of `watch` in a partition. `key` is the partition's name in the request.
     #[must_use]
     pub fn new(watch: &Arc<Watch>, key: PartitionKey, reader: Reader) -> Arc<Self> {
-        Arc::new(Self { watch: Arc::clone(watch), key, reader, marked: AtomicBool::new(false) })
+        let marked = AtomicBool::new(false);
+        Arc::new(Self {
+            watch: Arc::clone(watch),
+            key,
+            reader,
+            marked,
+            has_consumers: AtomicBool::new(false),
+        })
+    }
+
+    pub(crate) fn set_has_consumers(&self, has_consumers: bool) {
+        self.has_consumers.store(has_consumers, Ordering::Relaxed);
     }
 
     /// Allows the partition to be marked again.
@@ -193,14 +205,15 @@ impl Watchers {
                     PartitionEvent::Appended
                     | PartitionEvent::RecordsDeleted
                     | PartitionEvent::FollowerMayJoin,
-                    Reader::Follower | Reader::FollowerWithConsumers,
+                    Reader::Follower,
                 )
-                | (PartitionEvent::Committed, Reader::Consumer | Reader::FollowerWithConsumers) => {
-                    interest.mark(true)
+                | (PartitionEvent::Committed, Reader::Consumer) => interest.mark(true),
+                (PartitionEvent::Committed, Reader::Follower) => {
+                    interest.mark(interest.has_consumers.load(Ordering::Relaxed))
                 }
-                (PartitionEvent::Committed, Reader::Follower)
-                | (PartitionEvent::RecordsDeleted, Reader::Consumer)
-                | (PartitionEvent::LogStartMoved, _) => interest.mark(false),
+                (PartitionEvent::RecordsDeleted, Reader::Consumer) | (PartitionEvent::LogStartMoved, _) => {
+                    interest.mark(false)
+                }
             }
             true
         });
@@ -242,18 +255,27 @@ mod tests {
         check(Reader::Follower, PartitionEvent::Committed, (false, true));
         check(Reader::Follower, PartitionEvent::LogStartMoved, (false, true));
         check(Reader::Follower, PartitionEvent::LeadershipEnded, (true, true));
-        check(Reader::FollowerWithConsumers, PartitionEvent::Appended, (true, true));
-        check(Reader::FollowerWithConsumers, PartitionEvent::Committed, (true, true));
-        check(Reader::FollowerWithConsumers, PartitionEvent::LogStartMoved, (false, true));
         check(Reader::Consumer, PartitionEvent::RecordsDeleted, (false, true));
         check(Reader::Follower, PartitionEvent::RecordsDeleted, (true, true));
-        check(Reader::FollowerWithConsumers, PartitionEvent::RecordsDeleted, (true, true));
         check(Reader::Follower, PartitionEvent::FollowerMayJoin, (true, true));
         check(Reader::Consumer, PartitionEvent::FollowerMayJoin, (false, false));
         check(Reader::Follower, PartitionEvent::LowWatermarkMoved, (false, false));
         check(Reader::Deleter, PartitionEvent::LowWatermarkMoved, (true, true));
         check(Reader::Deleter, PartitionEvent::Appended, (false, false));
         check(Reader::Deleter, PartitionEvent::LeadershipEnded, (true, true));
+    }
+
+    #[test]
+    fn a_commit_wakes_a_follower_only_while_it_has_consumers() {
+        let (mut watchers, watch) = (Watchers::default(), Arc::default());
+        let interest = Interest::new(&watch, key(3), Reader::Follower);
+        watchers.add(&interest);
+
+        for has_consumers in [false, true, false] {
+            interest.set_has_consumers(has_consumers);
+            watchers.notify(PartitionEvent::Committed);
+            assert_eq!(watch.wait().now_or_never().is_some(), has_consumers);
+        }
     }
 
     #[test]

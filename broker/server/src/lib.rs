@@ -30,6 +30,7 @@ pub mod state;
 pub mod status;
 mod tiering_host;
 pub mod transaction;
+mod transit;
 mod undelete;
 
 pub use klamm_tiering::{BucketReport, OpenStore, Stores};

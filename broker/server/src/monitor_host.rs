@@ -55,6 +55,7 @@ impl Broker {
             bucket: None,
             standby: None,
             bucket_repairs: klamm_tiering::report_repairs(self),
+            transit_troubles: self.transit.troubles(self.node.now()),
             clock: self.node.clock.skew(),
             skewed_controllers: self.node.clock.skewed_controllers(&image),
             request_memory_bytes: self.budget.total_bytes(),

@@ -1,6 +1,10 @@
 //! The seeded bugs of this crate.
 
+pub(crate) use klamm_broker_controller::mutants::PaceHandOver;
+
 klamm_types::mutants! {
+    /// A follower appends records from the replication bucket without comparing their checksum.
+    SkipObjectChecksum,
     /// A former coordinator gives a commit up if its successor is not ready.
     ForwardCommitOnce,
     /// A broker stops while producers with `acks=0` still take it for the leader.

@@ -10,7 +10,8 @@ use super::{
 use crate::Host;
 use klamm_coordinator_runtime::CoordinatorLog;
 use klamm_partition::{
-    AbortedRange, FetchClient, Interest, PartitionFetch, ReadRequest, ReadResult, ResponseRoom, Shard,
+    AbortedRange, FetchClient, Holdback, Interest, PartitionFetch, ReadRequest, ReadResult, ResponseRoom,
+    Shard,
 };
 use klamm_protocol::{ErrorCode, Refused};
 use klamm_share::{Acquired, Demand, LogBatch};
@@ -129,10 +130,11 @@ impl Acquisition {
                 current_leader_epoch: share.epoch,
                 last_fetched_epoch: LeaderEpoch::NONE,
                 log_start: Offset::NONE,
+                has_consumers: false,
             },
             limit: if is_committed { Limit::LastStable } else { Limit::HighWatermark },
             client: FetchClient::LeaderOnlyConsumer,
-            over_rate: false,
+            holdback: Holdback::None,
             interest: Some(Arc::clone(&self.interest)),
             waits,
         };

@@ -59,6 +59,7 @@ const REACHED: &[(&str, u64)] = &[
     ("orderly shutdown", 800),
     ("power loss after a clean shutdown", 192),
     ("consumer sent to its rack", 560),
+    ("records through the bucket", 1000),
     ("metadata.version raised", 84),
     ("reassignment: NONE", 240),
     ("preferred leader: NONE", 80),

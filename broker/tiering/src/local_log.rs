@@ -8,7 +8,9 @@ use crate::Host;
 use crate::mutants;
 use klamm_archive::{Content, LogView};
 use klamm_log::LeaderEpochCache;
-use klamm_partition::{FetchClient, LocalPartition, Partition, PartitionFetch, ReadRequest, ReadResult};
+use klamm_partition::{
+    FetchClient, Holdback, LocalPartition, Partition, PartitionFetch, ReadRequest, ReadResult,
+};
 use klamm_storage::{Limit, read_slice};
 use klamm_types::{Chunk, LeaderEpoch, Offset};
 use std::ops::Range;
@@ -109,10 +111,11 @@ async fn read(
                 current_leader_epoch: log.epoch,
                 last_fetched_epoch: LeaderEpoch::NONE,
                 log_start: Offset::NONE,
+                has_consumers: false,
             },
             limit,
             client: FetchClient::Peer,
-            over_rate: false,
+            holdback: Holdback::None,
             interest: None,
             // the index of the segment, the records near the offset, and the index of aborted transactions
             waits: warmed >= 3,

@@ -52,6 +52,8 @@ pub struct Stores {
     pub source: Option<OpenStore>,
     /// The buckets from which those two were restored.
     pub parents: Option<OpenUrl>,
+    /// `klamm.replication.bucket.url`
+    pub transit: Option<OpenStore>,
 }
 
 struct Opened {

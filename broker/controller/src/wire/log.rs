@@ -36,6 +36,7 @@ pub(super) fn fetch_request(cluster_id: Option<Str>, request: &Request) -> Fetch
         partition_max_bytes: bytes_max,
         replica_directory_id: replica.directory.0,
         high_watermark: high_watermark.map_or(NO_HIGH_WATERMARK, |offset| offset.0),
+        has_no_consumers: false,
     };
     FetchRequest {
         cluster_id,

@@ -39,6 +39,8 @@ pub struct ReplicaSettings {
     pub lag_max: Duration,
     /// `replica.fetch.wait.max.ms`. The other brokers are assumed to use the same value.
     pub fetch_wait_max: Duration,
+    /// `klamm.replication.transport` is `bucket`, and this broker has one.
+    pub through_bucket: bool,
     /// `leader.replication.throttled.replicas` contains this replica.
     pub throttled_leader: bool,
     /// `follower.replication.throttled.replicas` contains this replica.
@@ -55,6 +57,7 @@ impl Default for ReplicaSettings {
             durability: Durability::Replicated,
             lag_max: Duration::from_secs(30),
             fetch_wait_max: Duration::from_millis(500),
+            through_bucket: false,
             throttled_leader: false,
             throttled_follower: false,
             has_coordinator: false,

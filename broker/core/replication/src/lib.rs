@@ -22,6 +22,7 @@ mod replica;
 #[cfg(test)]
 mod tests;
 mod throttle;
+pub mod transit;
 
 pub use event::{
     Acks, Candidate, Durability, Effect, EpochEnd, Event, InvalidEvent, Leadership, Member, PartitionEpoch,

@@ -17,6 +17,7 @@ use crate::{
     leader::{HandOver, Leader, OwnEnd, Resignation},
     mutants,
     throttle::ThrottleEffect,
+    transit,
 };
 use klamm_types::{BrokerId, LeaderEpoch, Mono, Now, Offset};
 use std::time::Duration;
@@ -255,7 +256,8 @@ impl<T> Replica<T> {
 
     /// A healthy follower fetches within this time.
     fn silence_max(&self) -> Duration {
-        self.settings.fetch_wait_max + self.settings.fetch_wait_max / 5
+        let transfers = if self.settings.through_bucket { transit::DELAY_MAX } else { Duration::ZERO };
+        self.settings.fetch_wait_max + self.settings.fetch_wait_max / 5 + transfers
     }
 
     /// The followers that may lead by now without this leader knowing. There are none unless it is `cut_off` or

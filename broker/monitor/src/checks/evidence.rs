@@ -8,19 +8,19 @@ use crate::{
 };
 use klamm_evidence::{
     Bucket, Coordinators, Evidence, ListenerCertificate, OAuthListener, Probe, ProbeResult, QuorumView,
-    RecentEvents, TransactionHistory, UnmatchedPrincipal, Vitals,
+    RecentEvents, ReplicationBucket, TransactionHistory, UnmatchedPrincipal, Vitals,
 };
 use klamm_metadata::{
-    Image, Resource,
+    Image, Resource, ResourceKind,
     decide::{Hold, allows_periodic_flush},
 };
 use klamm_net::Counters;
 use klamm_protocol::ApiKey;
 use klamm_security::{acl::Permission, principal::why_unmatched};
-use klamm_settings::{Values, keys, topic_def};
+use klamm_settings::{Key, TRANSPORT, Values, keys, topic_def};
 use klamm_tiering::BucketReport;
 use klamm_transaction::IdHistory;
-use klamm_types::Mono;
+use klamm_types::{Mono, Str};
 use std::{
     collections::BTreeSet,
     sync::atomic::{AtomicU64, Ordering},
@@ -148,6 +148,7 @@ fn vitals(broker: &dyn Host, report: &Report) -> Vitals {
         unopened_logs: broker.shards().unopened_count(),
         replicas_without_log: broker.shards().dirs().count_waiting_for_log() as u64,
         held_back_compactions: compaction.held_back_replicas(),
+        replication_bucket: replication_bucket(broker, report),
         request_memory_percent: percent(memory.saturating_sub(report.free_request_memory_bytes), memory),
         topics_with_ignored_flush_interval: ignored_flush_intervals(broker, image),
         file_forbids_periodic_flush: !allows_periodic_flush(broker.settings()),
@@ -159,6 +160,26 @@ fn vitals(broker: &dyn Host, report: &Report) -> Vitals {
         last_denial: broker.monitor().last_denial.lock().clone(),
         last_failed_login: broker.monitor().last_failed_login.lock().clone(),
         connections: broker.monitor().connections(),
+    }
+}
+
+fn replication_bucket(broker: &dyn Host, report: &Report) -> ReplicationBucket {
+    let is_set =
+        |key: Key<Option<Str>>| broker.settings().read(key).is_some_and(|text| !text.trim().is_empty());
+    let image = &report.image;
+
+    let default =
+        image.layers(broker.id(), broker.settings().values()).read(keys::KLAMM_REPLICATION_TRANSPORT);
+    let mut of_topics = image.configs().filter_map(|(resource, values)| {
+        values.get(TRANSPORT).filter(|_| resource.kind == ResourceKind::Topic)
+    });
+    let is_wanted = default.trim() == "bucket" || of_topics.any(|value| value.trim() == "bucket");
+    let is_wanted = is_wanted && broker.settings().is_broker();
+
+    ReplicationBucket {
+        errors: report.transit_troubles.clone(),
+        lacks_url: is_wanted && !is_set(keys::KLAMM_REPLICATION_BUCKET_URL),
+        lacks_rack: is_wanted && !is_set(keys::BROKER_RACK),
     }
 }
 

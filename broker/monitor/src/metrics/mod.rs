@@ -27,6 +27,7 @@ mod standby;
 mod tests;
 mod traffic;
 mod transactions;
+mod transit;
 
 pub use compaction::CompactionMetrics;
 pub use definitions::Definition;
@@ -34,6 +35,7 @@ pub use groups::GroupCounters;
 pub use snapshot::Snapshot;
 pub use traffic::topic_traffic;
 pub use transactions::TransactionCounters;
+pub use transit::TransitMethod;
 
 use crate::Host;
 use definitions::{MetricRegistry, Series, views};
@@ -103,6 +105,9 @@ pub struct Metrics {
     pub registry_metrics: klamm_registry_server::Metrics,
     pub produce_latency: recent_latency::RecentLatency,
     pub clients: clients::RecentClients,
+    /// Consumers outside of this broker's rack. They have their own table, so that they displace no producers.
+    pub readers: clients::RecentClients,
+    pub transit: transit::TransitMetrics,
 }
 
 impl Metrics {
@@ -170,6 +175,8 @@ impl Metrics {
             registry_metrics: schema_registry::define(&mut registry),
             produce_latency: recent_latency::RecentLatency::default(),
             clients: clients::RecentClients::default(),
+            readers: clients::RecentClients::default(),
+            transit: transit::TransitMetrics::new(&mut registry),
             registry: Mutex::new(registry),
         }
     }

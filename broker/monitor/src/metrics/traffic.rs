@@ -1,8 +1,8 @@
 //! Metrics of the traffic of clients: by topic, and by the settings of producers.
 
 use super::definitions::{MetricRegistry, Series};
-use klamm_evidence::TopicTraffic;
-use klamm_partition::Outbox;
+use klamm_evidence::{CrossRackBytes, TopicTraffic};
+use klamm_partition::{Outbox, RackPath};
 use klamm_records::Compression;
 use prometheus_client::metrics::counter::Counter;
 use std::{collections::BTreeMap, sync::atomic::Ordering::Relaxed};
@@ -58,6 +58,21 @@ impl TrafficMetrics {
             });
         }
 
+        registry.view_series(
+            "topic_cross_rack_bytes",
+            "Bytes of records that have left this broker's rack, by topic, to a follower, a follower through the \
+             bucket, a consumer, or a consumer without client.rack, which may be in any rack",
+            "",
+            &["topic", "to"],
+            |node, series: &Series<Counter, 2>| {
+                for (topic, traffic) in &node.traffic {
+                    for (to, bytes) in traffic.cross_rack.by_name().into_iter().filter(|(_, bytes)| *bytes > 0) {
+                        series.at([topic.clone(), to.to_owned()]).inc_by(bytes);
+                    }
+                }
+            },
+        );
+
         let produced: Series<Counter, 2> = registry.series(
             "produce_received_bytes",
             "Bytes of the batches of producers, by their acks and compression",
@@ -85,6 +100,12 @@ pub fn topic_traffic(outbox: &Outbox) -> BTreeMap<String, TopicTraffic> {
             records_in: one.records_in.load(Relaxed),
             bytes_out: one.bytes_out.load(Relaxed),
             records_out: one.records_out.load(Relaxed),
+            cross_rack: CrossRackBytes {
+                follower: one.cross_rack_bytes(RackPath::Follower),
+                bucket: one.cross_rack_bytes(RackPath::FollowerThroughBucket),
+                consumer: one.cross_rack_bytes(RackPath::Consumer),
+                consumer_without_rack: one.cross_rack_bytes(RackPath::ConsumerWithoutRack),
+            },
         };
         (one.topic.to_string(), traffic)
     });

@@ -43,6 +43,8 @@ pub struct Report {
     pub bucket_repairs: BucketRepairs,
     /// `None` if the cluster has never been a standby.
     pub standby: Option<Standby>,
+    /// The kinds of requests to the replication bucket that keep failing, each with its last error.
+    pub transit_troubles: Vec<String>,
     pub clock: ClockSkew,
     /// Their ids, and the milliseconds by which they are ahead.
     pub skewed_controllers: Vec<(i32, i64)>,

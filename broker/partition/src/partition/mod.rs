@@ -56,6 +56,8 @@ pub struct Partition {
     pub(super) marker_offsets: MarkerOffsets,
     effects: Vec<Effect<PendingAck>>,
     pub(super) watchers: Watchers,
+    /// A follower forgets it after some time.
+    pub(super) last_consumer_fetch: Option<Mono>,
     /// The DeleteRecords requests that wait for followers.
     pub(super) deleters: Watchers,
     drained: Vec<oneshot::Sender<()>>,
@@ -100,6 +102,7 @@ impl Partition {
             marker_offsets: MarkerOffsets::default(),
             effects: Vec::new(),
             watchers: Watchers::default(),
+            last_consumer_fetch: None,
             deleters: Watchers::default(),
             drained: Vec::new(),
             traced: UncommittedBatches::default(),

@@ -76,7 +76,11 @@ impl Call {
 
         let image = self.broker.metadata.image();
         let topic = image.topic(name).filter(|_| kind == ResourceType::Topic).map(|topic| topic.id);
-        self.broker.shards.outbox().topic_traffic.record_denial(self.broker.node.now(), topic);
+        self.broker.shards.outbox().topic_traffic.record_denial(
+            self.broker.node.now(),
+            self.client.principal.name(),
+            topic,
+        );
     }
 
     /// Returns true if the client may perform the operation on at least one resource of this type.

@@ -212,7 +212,11 @@ pub fn answer<R: Request>(call: &Call, mut response: R::Response) -> Answer {
     let pause = call.throttle(&mut response);
     let elapsed = call.broker.node.now().since(call.arrived);
     if let Some(metrics) = call.broker.node.metrics.api(call.key) {
-        metrics.record(elapsed);
+        if call.key == ApiKey::Produce && call.connection.produces.waits_for_bucket() {
+            call.broker.node.metrics.transit.record_produce(metrics, elapsed);
+        } else {
+            metrics.record(elapsed);
+        }
     }
     match encode_response(call.correlation_id, call.version, &response) {
         Ok(chunks) if pause.is_zero() => Answer::Send(chunks),

@@ -63,6 +63,9 @@ pub(super) fn review(broker: &Broker, is_enabled: bool) -> Vec<Job> {
     // next commit, and its broker then be fenced with the partitions of all disks.
     let has_failing_disk = broker.demotions.disks.lock().iter().any(|disk| disk.is_failing(now));
     broker.shards.outbox().holds_acks.store(has_failing_disk, Ordering::Relaxed);
+    if has_failing_disk {
+        broker.transit.hurry(now.plus(super::TICK * 5));
+    }
 
     for (index, shard) in broker.shards.all().enumerate() {
         if shard.check_stall(now, blocked_threads.contains(&index)) {

@@ -6,6 +6,7 @@ mod sweep;
 pub use session::{DuePartition, FetchSessions, ReadOutcome, ReportedOffsets, SessionFetch, SessionRequest};
 
 use klamm_settings::{Settings, keys};
+use klamm_types::Str;
 use parking_lot::{Mutex, MutexGuard};
 
 /// The fetch sessions, and the settings for fetches.
@@ -15,6 +16,8 @@ pub struct FetchContext {
     pub bytes_max: u32,
     /// True if consumers are sent to replicas in their rack (`replica.selector.class`).
     pub rack_aware: bool,
+    /// `broker.rack`
+    pub rack: Option<Str>,
 }
 
 impl FetchContext {
@@ -27,7 +30,10 @@ impl FetchContext {
                 FetchSessions::new(slots).with_lag_max(settings.read(keys::REPLICA_LAG_TIME_MAX_MS)),
             ),
             bytes_max: settings.read(keys::FETCH_MAX_BYTES),
-            rack_aware: settings.read(keys::REPLICA_SELECTOR_CLASS).is_some(),
+            rack_aware: settings
+                .read(keys::REPLICA_SELECTOR_CLASS)
+                .is_some_and(|class| !class.trim().is_empty()),
+            rack: crate::transit::own_rack(settings),
         }
     }
 

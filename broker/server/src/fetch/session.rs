@@ -198,11 +198,15 @@ impl FetchSessions {
 
     /// Makes all partitions of all sessions due.
     pub fn read_all_again(&mut self) {
-        for session in self.sessions.values_mut() {
-            session
-                .due
-                .extend(session.partitions.iter().map(|(key, partition)| (partition.turn, key.clone())));
-        }
+        self.sessions.values_mut().for_each(Session::make_all_due);
+    }
+
+    /// The same for the sessions of consumers.
+    pub fn read_consumers_again(&mut self) {
+        self.sessions
+            .values_mut()
+            .filter(|one| one.reader == Reader::Consumer)
+            .for_each(Session::make_all_due);
     }
 
     /// Returns true if the client of a session has not received this high watermark.
@@ -335,6 +339,10 @@ impl Session {
         self.turns += 1;
         self.due.insert(self.turns, key.clone());
         self.partitions.insert(key, SessionPartition { fetch, reported: None, turn: self.turns, interest });
+    }
+
+    fn make_all_due(&mut self) {
+        self.due.extend(self.partitions.iter().map(|(key, partition)| (partition.turn, key.clone())));
     }
 
     fn forget(&mut self, key: &PartitionKey) {

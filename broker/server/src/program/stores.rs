@@ -1,4 +1,4 @@
-//! The stores of `klamm.bucket.url` and `klamm.restore.url`.
+//! The stores of `klamm.bucket.url`, `klamm.restore.url` and `klamm.replication.bucket.url`.
 
 use crate::{OpenStore, Stores};
 use klamm_bucket::{OnOwnThreads, Options};
@@ -11,12 +11,18 @@ use std::sync::Arc;
 pub(super) fn of(settings: &Settings) -> Stores {
     let own = opener(settings, keys::KLAMM_BUCKET_URL.name, keys::KLAMM_BUCKET_CREDENTIALS_DIR);
     let source = opener(settings, keys::KLAMM_RESTORE_URL.name, keys::KLAMM_RESTORE_CREDENTIALS_DIR);
+    let transit = opener(
+        settings,
+        keys::KLAMM_REPLICATION_BUCKET_URL.name,
+        keys::KLAMM_REPLICATION_BUCKET_CREDENTIALS_DIR,
+    );
     let url = |key: Key<Option<Str>>| settings.read(key).filter(|url| !url.trim().is_empty());
 
     Stores {
         own: url(keys::KLAMM_BUCKET_URL).map(|url| own(&url)),
         source: url(keys::KLAMM_RESTORE_URL).map(|url| source(&url)),
         parents: Some(source),
+        transit: url(keys::KLAMM_REPLICATION_BUCKET_URL).map(|url| transit(&url)),
     }
 }
 

@@ -75,6 +75,16 @@ impl LocalReplicas<'_> {
         replicas
     }
 
+    /// Returns true if a changed partition has a replica here that is outside of its ISR.
+    pub fn is_out_of_sync(&self, delta: &Delta) -> bool {
+        let me = &self.node.id;
+        let mut changed = delta.partitions.iter().flat_map(|(id, indexes)| {
+            let topic = self.image.topic_by_id(*id);
+            indexes.iter().filter_map(move |index| topic?.partition(*index))
+        });
+        changed.any(|partition| partition.replicas.contains(me) && !partition.isr.contains(me))
+    }
+
     fn mirroring(&self, topic: &Topic) -> Mirroring {
         match Mirror::of(self.image, &topic.name).map(|mirror| mirror.stage) {
             None if Mirror::is_malformed(self.image, &topic.name) => Mirroring::Frozen,
@@ -159,6 +169,7 @@ impl LocalReplicas<'_> {
             durability: if settings.fsync { Durability::Fsync } else { Durability::Replicated },
             lag_max: self.node.settings.read(keys::REPLICA_LAG_TIME_MAX_MS),
             fetch_wait_max: self.node.settings.read(keys::REPLICA_FETCH_WAIT_MAX_MS),
+            through_bucket: crate::transit::applies_to(&self.node.settings, topic, settings),
             throttled_leader: settings.throttled_leaders.names(partition, self.node.id),
             throttled_follower: settings.throttled_followers.names(partition, self.node.id),
             has_coordinator: is_internal(topic),

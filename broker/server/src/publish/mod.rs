@@ -127,7 +127,11 @@ impl Publisher {
         if delta.configs.contains(&Resource::all_brokers()) {
             self.compare_minimum(&image);
         }
+        let sends_consumers_away = broker.fetches.rack_aware && replicas.is_out_of_sync(&delta);
         broker.metadata.set_image(image);
+        if sends_consumers_away {
+            broker.fetches.sessions().read_consumers_again();
+        }
         broker.shares.follow_metadata(&**broker, &delta);
         if is_broker_changed {
             broker.certificates.notify();

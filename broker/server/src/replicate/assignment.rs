@@ -11,11 +11,12 @@ use std::{
 use tokio::sync::{Notify, mpsc};
 
 /// The leader that a fetcher fetches from. Topics with `klamm.durability=fsync` have a fetcher of their own: it waits for the disk
-/// between two requests, and other topics must not wait with it.
+/// between two requests, and other topics must not wait with it. So have those that are replicated through the bucket.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct FetcherKey {
     pub leader: BrokerId,
     pub fsync: bool,
+    pub through_bucket: bool,
     /// The directory whose log threads append the records. A disk that hangs stops only its own fetchers.
     pub home: usize,
 }
@@ -90,7 +91,8 @@ impl FetchAssignment {
         match replica.role {
             Role::Follower { epoch, leader: Some(leader) } => {
                 let fsync = replica.settings.durability == Durability::Fsync;
-                let fetcher = FetcherKey { leader, fsync, home };
+                let fetcher =
+                    FetcherKey { leader, fsync, through_bucket: replica.settings.through_bucket, home };
                 Some(Self { fetcher, epoch, throttled: replica.settings.throttled_follower })
             }
             _ => None,

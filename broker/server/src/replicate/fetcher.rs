@@ -5,7 +5,10 @@ use super::{
     schedule::{BACKOFF_MIN, FetchSchedule},
     session::partition_id,
 };
-use crate::state::Broker;
+use crate::{
+    state::Broker,
+    transit::download::{self, Downloader},
+};
 use klamm_client::{ClientError, Connection};
 use klamm_partition::{FetchPosition, FetchedPartition};
 use klamm_protocol::{
@@ -52,6 +55,8 @@ pub(super) struct Fetcher {
     wait_max: Duration,
     template: FetchRequest,
     partition_bytes_max: i32,
+    /// Set if the topics are replicated through the bucket.
+    downloader: Option<Downloader>,
     /// The partitions that were damaged before the last request.
     damaged: BTreeSet<TopicIdPartition>,
     /// The demoted replicas before the last request.
@@ -71,10 +76,14 @@ impl Fetcher {
             ..Default::default()
         };
         let backoff_max = settings.read(keys::REPLICA_FETCH_BACKOFF_MS);
+        let downloader = partitions.key.through_bucket.then(|| Downloader::new(&broker));
+        let at_least = if downloader.is_some() { download::PARTITION_BYTES_MAX } else { 0 };
+
         Self {
             schedule: FetchSchedule::new(partitions.key.leader, backoff_max),
             wait_max: settings.read(keys::REPLICA_FETCH_WAIT_MAX_MS),
-            partition_bytes_max: bytes(keys::REPLICA_FETCH_MAX_BYTES),
+            partition_bytes_max: bytes(keys::REPLICA_FETCH_MAX_BYTES).max(at_least),
+            downloader,
             template,
             damaged: BTreeSet::new(),
             withdrawn: Arc::default(),
@@ -158,7 +167,7 @@ impl Fetcher {
         })?;
         let wait = self.next_retry().since(self.now());
         let request = self.request(epoch, wait);
-        let response = {
+        let mut response = {
             let mut call = pin!(connection.call_with_max_version(&request, i16::MAX, wait));
             loop {
                 let partitions = Arc::clone(&self.partitions);
@@ -182,6 +191,9 @@ impl Fetcher {
                 return Err(ClientError::Refused { what, code, message: None }.into());
             }
         }
+        if let Some(downloader) = &mut self.downloader {
+            Box::pin(downloader.restore(&self.broker, &mut response)).await;
+        }
         self.process_response(connection, response).await
     }
 
@@ -194,6 +206,9 @@ impl Fetcher {
         let throttled_bytes_max =
             self.broker.throttles.follower.fetch_bytes_max().min(self.partition_bytes_max);
         self.schedule.session.fill_request(&mut request, self.partition_bytes_max, throttled_bytes_max);
+        if let Some(downloader) = &mut self.downloader {
+            downloader.prepare(&self.broker, self.partitions.key.leader, &mut request);
+        }
         request
     }
 

@@ -99,6 +99,8 @@ impl Broker {
         filter: impl Fn(&TopicIdPartition) -> bool + Clone + Send + 'static,
         deadline: Mono,
     ) -> bool {
+        self.transit.hurry(deadline);
+
         let started = self.shards.all().map(|shard| {
             let filter = filter.clone();
             shard.try_ask(move |shard| shard.drain(filter, deadline))

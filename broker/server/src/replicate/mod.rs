@@ -1,4 +1,4 @@
-//! Replication from leaders to this broker. One task for each leader, log directory and kind of durability fetches all
+//! Replication from leaders to this broker. One task for each leader, log directory, durability and transport fetches all
 //! partitions that this broker follows there, over one connection and in one fetch session.
 //!
 //! The assignment of partitions to fetchers follows the metadata. Changes of a log are decided by the partition's state machine.

@@ -116,6 +116,7 @@ impl FollowerSession {
                 log_start_offset: at.log_start.0,
                 // 0 tells the leader that there is no disk space; a leader that does not know this sends one batch
                 partition_max_bytes: if at.is_full { 0 } else { bytes_max.max(1) },
+                has_no_consumers: !at.has_consumers,
                 ..Default::default()
             });
         }
@@ -179,6 +180,7 @@ mod tests {
             high_watermark: Offset(0),
             throttled: ThrottleEffect::No,
             is_full: false,
+            has_consumers: false,
         })
     }
 

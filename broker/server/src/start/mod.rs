@@ -32,8 +32,8 @@ use klamm_broker_controller::{self as controller, Controller, ControllerChannel,
 use klamm_metadata::{
     FeatureRange,
     decide::{
-        BUCKET_FEATURE, LATE_PARTITIONS_LEVEL, Registration, STEPS_FEATURE, UNDELETE_FEATURE,
-        allows_periodic_flush,
+        BUCKET_FEATURE, LATE_PARTITIONS_LEVEL, Registration, STEPS_FEATURE, TRANSIT_FEATURE,
+        UNDELETE_FEATURE, allows_periodic_flush,
     },
 };
 use klamm_net::{Budget, Service, ShutdownSignal, serve};
@@ -119,6 +119,9 @@ pub async fn start_with_stores(
             max: LATE_PARTITIONS_LEVEL,
         });
     }
+    if stores.transit.is_some() {
+        registrations.broker.features.push(FeatureRange { name: TRANSIT_FEATURE.into(), min: 0, max: 1 });
+    }
     dirs.iter().for_each(|dir| {
         let leftovers = dir.leftovers();
         world.spawn.spawn("leftovers", world.spawn.blocking(Box::new(move || leftovers.run())));
@@ -188,6 +191,7 @@ pub async fn start_with_stores(
         }
     }
     replicate::start(&broker, new_fetchers, &shutdown);
+    crate::transit::cleanup::start(&broker, &shutdown);
     start_isr_changes(&broker, &shutdown);
     background::start(&broker, &shutdown);
     crate::membership::isolation::start(&broker, &shutdown);

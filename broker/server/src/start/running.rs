@@ -99,6 +99,7 @@ impl Running {
             tracing::error!("the logs were not flushed within {FLUSH_MAX:?}: the shutdown is not clean");
             false
         });
+        crate::transit::cleanup::finish(broker).await;
         broker.audit.flush();
         klamm_monitor::history::record_stop(&**broker, clean).await;
         if RestartTicket::of(&broker.metadata.image()).contains(node.id)

@@ -36,6 +36,8 @@ impl Accounts for Broker {
 
     fn record_failed_login(&self, host: &str, user: Option<&str>, reason: String) {
         self.node.metrics.failed_logins.inc();
+        let denied = user.unwrap_or(klamm_partition::ANY_USER);
+        self.shards.outbox().topic_traffic.record_denial(self.node.now(), denied, None);
 
         // A name that is no user's may be a password in the wrong field, so the caller has left it out.
         let name = user.map_or("an unknown user".to_owned(), |user| format!("the user {user:.200}"));

@@ -1,5 +1,6 @@
 //! The state that all tasks of a broker share.
 
+use crate::transit::Transit;
 use crate::{
     fetch::FetchContext,
     group::Groups,
@@ -80,6 +81,7 @@ pub struct Broker {
     pub authorizer: Option<Authorizer>,
     pub(crate) quotas: ClientQuotas,
     pub(crate) bucket: Bucket,
+    pub(crate) transit: Transit,
     pub(crate) standby: crate::standby::Standby,
     pub(crate) registry: Option<Arc<klamm_registry_server::State>>,
 }
@@ -89,6 +91,8 @@ pub struct Broker {
 pub enum RequiredRole {
     /// The leader.
     Leader,
+    /// The leader or a member of the ISR.
+    InSync,
     /// The leader or a follower.
     Replica,
 }
@@ -158,6 +162,7 @@ impl Broker {
             authorizer: authorizer(settings),
             quotas: ClientQuotas::new(settings),
             bucket: new_bucket(&node, Stores::default()),
+            transit: Transit::new(None, budget.total_bytes()),
             standby: crate::standby::Standby::new(settings, node.now()),
             registry: crate::registry::new_state(&node),
             node,
@@ -171,7 +176,8 @@ impl Broker {
     }
 
     pub(crate) fn with_stores(self, stores: Stores) -> Self {
-        Self { bucket: new_bucket(&self.node, stores), ..self }
+        let transit = Transit::new(stores.transit.clone(), self.budget.total_bytes());
+        Self { bucket: new_bucket(&self.node, stores), transit, ..self }
     }
 
     /// Runs a task until it ends, or until the shutdown.
@@ -257,6 +263,7 @@ impl Broker {
         let state = topic.partition(partition).ok_or(ErrorCode::UnknownTopicOrPartition)?;
         let has_role = match role {
             RequiredRole::Leader => state.leader == self.node.id,
+            RequiredRole::InSync => state.leader == self.node.id || state.isr.contains(&self.node.id),
             RequiredRole::Replica => state.replicas.contains(&self.node.id),
         };
         if !has_role {

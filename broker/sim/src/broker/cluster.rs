@@ -48,6 +48,8 @@ pub struct Layout {
     pub open_delay: Option<Duration>,
     /// Each broker has its own rack, and consumers read from the replica in their rack (KIP-392).
     pub racks: bool,
+    /// Each broker has its own rack, and topics are replicated through a bucket with this additional latency.
+    pub transit_latency: Option<Duration>,
     /// All brokers begin with an older release, and are upgraded one after the other.
     pub mixed: bool,
     /// Faults in addition to those of all cluster scenarios.
@@ -90,6 +92,7 @@ impl Layout {
             step_partitions: 5000,
             open_delay: None,
             racks: false,
+            transit_latency: None,
             mixed: false,
             extra_faults: &[],
             looks_up_coordinators: false,
@@ -266,6 +269,7 @@ impl Cluster {
     /// Starts all brokers on empty disks.
     #[must_use]
     pub fn start(simulation: &Simulation, layout: Layout) -> Self {
+        let transit = layout.transit_latency.map(|latency| super::transit::Transit::new(simulation, latency));
         let nodes = (1..=layout.brokers).map(|id| {
             let host = simulation.host(&layout.host(id));
             let state = Arc::<NodeState>::default();
@@ -277,7 +281,8 @@ impl Cluster {
                 host.mount(Path::new(path)).expect("the disk is empty");
             }
             let shared = state.clone();
-            host.start(move |world| node::run(world, layout, id, shared.clone()));
+            let transit = transit.clone();
+            host.start(move |world| node::run(world, layout, id, shared.clone(), transit.clone()));
             Node { id, host, state }
         });
         Self { layout, nodes: nodes.collect() }
@@ -288,7 +293,7 @@ impl Cluster {
     pub fn start_copy(layout: Layout, host: Host) -> Self {
         let state = Arc::<NodeState>::default();
         let shared = state.clone();
-        host.start(move |world| node::run(world, layout, 1, shared.clone()));
+        host.start(move |world| node::run(world, layout, 1, shared.clone(), None));
         Self { layout, nodes: vec![Node { id: 1, host, state }] }
     }
 

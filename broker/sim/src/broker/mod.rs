@@ -37,6 +37,7 @@ mod standby;
 #[cfg(test)]
 mod tests;
 mod transactions;
+mod transit;
 mod voters;
 mod workload;
 

@@ -4,9 +4,10 @@ use super::{
     client::PORT,
     cluster::{Durability, Layout, NodeState},
     release::OLDER,
+    transit::{self, Transit},
 };
 use klamm_broker_controller::{self as controller, InitialVoters};
-use klamm_server::{HostInfo, start_with_stores};
+use klamm_server::{HostInfo, Stores, start_with_stores};
 use klamm_settings::Settings;
 use klamm_types::Uuid;
 use klamm_world::World;
@@ -66,7 +67,7 @@ fn settings(layout: &Layout, id: i32) -> String {
     };
     let selector = "org.apache.kafka.common.replica.RackAwareReplicaSelector";
     let racks = format!("broker.rack={}\nreplica.selector.class={selector}\n", rack(id));
-    let racks = if layout.racks { &racks } else { "" };
+    let racks = if layout.racks || layout.transit_latency.is_some() { &racks } else { "" };
     let moves = if layout.moves { MOVES } else { "" };
     let compaction = if layout.compacts { COMPACTS } else { NO_COMPACTION };
     format!(
@@ -108,7 +109,13 @@ fn initial_controllers(layout: &Layout) -> String {
 }
 
 /// Formats the disk if it is empty, and runs a broker until it fails or is stopped.
-pub(super) async fn run(world: World, layout: Layout, id: i32, state: Arc<NodeState>) {
+pub(super) async fn run(
+    world: World,
+    layout: Layout,
+    id: i32,
+    state: Arc<NodeState>,
+    transit: Option<Transit>,
+) {
     state.clean.store(false, Ordering::Relaxed);
     *state.broker.lock().expect("nothing panics under it") = Weak::new();
     let mut text = settings(&layout, id) + &transaction_settings(&layout);
@@ -122,6 +129,9 @@ pub(super) async fn run(world: World, layout: Layout, id: i32, state: Arc<NodeSt
         text += &format!("broker.session.timeout.ms={millis}\n");
     }
     text += layout.settings;
+    if transit.is_some() {
+        text += transit::SETTINGS;
+    }
     if layout.registry {
         text += &format!("klamm.registry.listener=0.0.0.0:{}\n", super::schemas::PORT);
     }
@@ -142,7 +152,7 @@ pub(super) async fn run(world: World, layout: Layout, id: i32, state: Arc<NodeSt
         return tracing::error!(%error, "cannot format");
     }
     let host_info = HostInfo { memory_bytes: 512 << 20, hostname: layout.host(id), files_max: 20_000 };
-    let stores = buckets.stores(&world);
+    let stores = Stores { transit: transit.map(|transit| transit.open(&world)), ..buckets.stores(&world) };
     match start_with_stores(world, settings, &host_info, stores).await {
         Ok(mut running) => {
             state

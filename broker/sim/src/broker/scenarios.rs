@@ -44,11 +44,9 @@ pub const SCENARIOS: &[Scenario] = &[
         name: "racks",
         of_clusters: true,
         play: |simulation| {
-            on_cluster(simulation, Durability::Replicated, |layout| Layout {
-                racks: true,
-                brokers: layout.brokers.max(3),
-                ..layout
-            })
+            let layout = Layout::random(&simulation, Durability::Replicated);
+            let layout = Layout { racks: true, brokers: layout.brokers.max(3), ..layout };
+            Box::pin(cluster(simulation.clone(), layout.sometimes_through_bucket(&simulation)))
         },
     },
     Scenario {
@@ -90,7 +88,8 @@ pub const SCENARIOS: &[Scenario] = &[
         name: "compacted",
         of_clusters: true,
         play: |simulation| {
-            on_cluster(simulation, Durability::Replicated, |layout| Layout { compacts: true, ..layout })
+            let layout = Layout { compacts: true, ..Layout::random(&simulation, Durability::Replicated) };
+            Box::pin(cluster(simulation.clone(), layout.sometimes_through_bucket(&simulation)))
         },
     },
     Scenario {

@@ -221,6 +221,7 @@ const MUTANTS: &[(Mutant, &str, Range<u64>)] = &[
     (mutants::CommitOlderEpochByCount, "replicated", 20..200),
     (mutants::RetryFirstAddressOnly, "replicated", 0..250),
     (mutants::ServeUncommittedFromFollower, "racks", 0..10),
+    (mutants::SkipObjectChecksum, "racks", 0..10),
     (mutants::IgnoreFinalizedLevels, "mixed", 0..10),
     (mutants::TruncateToLeaderEpochEnd, "cascades", 10..20),
     (mutants::KeepCleanShutdownMarker, "fsync", 70..100),

@@ -26,6 +26,15 @@ pub struct ClientActivity {
     pub refusal_code: i16,
     /// OffsetCommit requests.
     pub commits: u64,
+    /// Batches with `acks=all` that have filled Java's default `batch.size`, and wait for the replication bucket.
+    #[serde(skip_serializing_if = "crate::is_default")]
+    pub full_batches_through_bucket: u64,
+    /// Fetched with a `client.rack` that differs from the broker's rack.
+    #[serde(skip_serializing_if = "crate::is_default")]
+    pub bytes_from_other_racks: u64,
+    /// Fetched without one, from a broker that has a rack.
+    #[serde(skip_serializing_if = "crate::is_default")]
+    pub bytes_without_rack: u64,
 }
 
 impl ClientActivity {
@@ -48,6 +57,9 @@ impl ClientActivity {
             (&mut self.sample_lz4_bytes, other.sample_lz4_bytes),
             (&mut self.refused_batches, other.refused_batches),
             (&mut self.commits, other.commits),
+            (&mut self.full_batches_through_bucket, other.full_batches_through_bucket),
+            (&mut self.bytes_from_other_racks, other.bytes_from_other_racks),
+            (&mut self.bytes_without_rack, other.bytes_without_rack),
         ] {
             *sum = sum.saturating_add(more);
         }

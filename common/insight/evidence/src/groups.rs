@@ -1,5 +1,6 @@
 //! The trends and the history of groups, as their coordinator reports them.
 
+use crate::is_default;
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
@@ -185,11 +186,6 @@ pub struct MembershipChange {
     pub rebalances: u32,
     /// The size of the group afterwards.
     pub members: u32,
-}
-
-/// A field that was added after a release is left out while it is empty, so that reports keep their bytes.
-fn is_default<T: Default + PartialEq>(value: &T) -> bool {
-    *value == T::default()
 }
 
 impl RecordLoss {

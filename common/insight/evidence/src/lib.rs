@@ -10,6 +10,7 @@ mod groups;
 pub mod history;
 mod idle;
 mod probe;
+mod racks;
 mod recent_count;
 mod refusal;
 mod restore;
@@ -27,6 +28,7 @@ pub use groups::{
 };
 pub use idle::IdleTopic;
 pub use probe::{Probe, ProbeAttempts, ProbeResult, ProbeTarget};
+pub use racks::{CrossRackBytes, ReplicationBucket};
 pub use recent_count::RecentCount;
 pub use refusal::{RefusalCause, RefusalCounts, Refusals};
 pub use restore::{CopyProgress, Restore};
@@ -44,6 +46,11 @@ use std::collections::BTreeMap;
 /// Clients choose their names, so the history keeps only this much of them.
 const NAME_BYTES_MAX: usize = 200;
 
+/// A field that was added after a release is left out while it is empty, so that reports keep their bytes.
+fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+    *value == T::default()
+}
+
 /// The answer of a broker. It has either the traffic of topics, or all else.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Evidence {
@@ -55,11 +62,17 @@ pub struct Evidence {
     pub unused_millis: BTreeMap<String, u64>,
     /// The time since the broker last denied any client its work. It comes with the traffic.
     pub denied_millis: Option<u64>,
+    /// The same by user. The empty name stands for any, such as a deleted user that fails to log in.
+    pub denied_users: BTreeMap<String, u64>,
+    /// All users of some topics in `unused_millis`.
+    pub topic_users: BTreeMap<String, Vec<String>>,
     pub process: Option<Process>,
     pub demotion: Demotion,
     /// By the path of the log directory.
     pub disks: BTreeMap<String, DiskSyncs>,
     pub clients: BTreeMap<ClientName, ClientActivity>,
+    /// The consumers outside of the broker's rack.
+    pub readers: BTreeMap<ClientName, ClientActivity>,
     pub throttled: Vec<ThrottledClient>,
     pub refusals: Vec<Refusals>,
     pub idle_topics: Vec<IdleTopic>,
@@ -132,6 +145,9 @@ pub struct TopicTraffic {
     pub records_in: u64,
     pub bytes_out: u64,
     pub records_out: u64,
+    /// This includes replication.
+    #[serde(skip_serializing_if = "is_default")]
+    pub cross_rack: CrossRackBytes,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -178,10 +194,13 @@ enum Part {
     Topic(String, TopicTraffic),
     Unused(String, u64),
     Denied(u64),
+    DeniedUser(String, u64),
+    TopicUsers(String, Vec<String>),
     Process(Process),
     Demotion(Demotion),
     Disk(String, DiskSyncs),
     Client(ClientName, ClientActivity),
+    Reader(ClientName, ClientActivity),
     Throttled(ThrottledClient),
     Refusals(Refusals),
     IdleTopic(IdleTopic),
@@ -203,6 +222,8 @@ impl Evidence {
             .chain(self.topics.into_iter().map(|(name, traffic)| Part::Topic(name, traffic)))
             .chain(self.unused_millis.into_iter().map(|(name, millis)| Part::Unused(name, millis)))
             .chain(self.denied_millis.map(Part::Denied))
+            .chain(self.denied_users.into_iter().map(|(name, millis)| Part::DeniedUser(name, millis)))
+            .chain(self.topic_users.into_iter().map(|(name, users)| Part::TopicUsers(name, users)))
             .chain(self.has_short_history.then_some(Part::ShortHistory(true)))
             .chain(self.quorum.map(Part::Quorum))
             .chain(self.bucket.map(Part::Bucket))
@@ -217,6 +238,7 @@ impl Evidence {
             .chain(self.process.map(Part::Process))
             .chain((self.demotion != Demotion::default()).then_some(Part::Demotion(self.demotion)))
             .chain(self.disks.into_iter().map(|(path, syncs)| Part::Disk(path, syncs)))
+            .chain(self.readers.into_iter().map(|(name, activity)| Part::Reader(name, activity)))
             .chain(self.clients.into_iter().map(|(name, activity)| Part::Client(name, activity)));
         parts.map(|part| serde_json::to_string(&part).expect("it has only numbers and text")).collect()
     }
@@ -230,6 +252,8 @@ impl Evidence {
                 Part::Topic(name, traffic) => _ = evidence.topics.insert(name, traffic),
                 Part::Unused(name, millis) => _ = evidence.unused_millis.insert(name, millis),
                 Part::Denied(millis) => evidence.denied_millis = Some(millis),
+                Part::DeniedUser(name, millis) => _ = evidence.denied_users.insert(name, millis),
+                Part::TopicUsers(name, users) => _ = evidence.topic_users.insert(name, users),
                 Part::ShortHistory(is_short) => evidence.has_short_history = is_short,
                 Part::Quorum(quorum) => evidence.quorum = Some(quorum),
                 Part::Bucket(bucket) => evidence.bucket = Some(bucket),
@@ -244,6 +268,7 @@ impl Evidence {
                 Part::Process(process) => evidence.process = Some(process),
                 Part::Demotion(demotion) => evidence.demotion = demotion,
                 Part::Disk(path, syncs) => _ = evidence.disks.insert(path, syncs),
+                Part::Reader(name, activity) => _ = evidence.readers.insert(name, activity),
                 Part::Client(name, activity) => _ = evidence.clients.insert(name, activity),
             }
         }
@@ -262,6 +287,9 @@ mod tests {
             r#"{"topic":["orders",{"bytes_in":70,"records_out":2,"added_later":1}]}"#,
             r#"{"unused":["orders",40]}"#,
             r#"{"denied":30}"#,
+            r#"{"denied_user":["ann",30]}"#,
+            r#"{"topic_users":["orders",["ann"]]}"#,
+            r#"{"reader":[{"id":"shop","user":"ann"},{"bytes_without_rack":5}]}"#,
             r#"{"process":{"open_files":9}}"#,
             r#"{"demotion":{"cut_off_peers":[2]}}"#,
             r#"{"disk":["/data",{"median_micros":300}]}"#,
@@ -303,6 +331,10 @@ mod tests {
                 .into(),
             unused_millis: [("orders".into(), 40)].into(),
             denied_millis: Some(30),
+            denied_users: [("ann".into(), 30)].into(),
+            topic_users: [("orders".into(), vec!["ann".into()])].into(),
+            readers: [(client.clone(), ClientActivity { bytes_without_rack: 5, ..Default::default() })]
+                .into(),
             process: Some(Process { open_files: 9, ..Default::default() }),
             demotion: Demotion { cut_off_peers: vec![2], ..Default::default() },
             disks: [("/data".into(), DiskSyncs { median_micros: 300, ..Default::default() })].into(),

@@ -34,6 +34,8 @@ pub struct Vitals {
     /// They sync each write instead.
     pub topics_with_ignored_flush_interval: u64,
     pub file_forbids_periodic_flush: bool,
+    #[serde(skip_serializing_if = "crate::is_default")]
+    pub replication_bucket: crate::ReplicationBucket,
     pub request_memory_percent: u64,
     /// `None` if they have not responded.
     pub coordinators: Option<Coordinators>,

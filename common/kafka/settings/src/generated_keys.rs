@@ -270,8 +270,16 @@ pub const KLAMM_REGISTRY_SECURITY_LISTENER: Key<Option<Str>> =
     Key::new("klamm.registry.security.listener", None);
 pub const KLAMM_REPLICA_LISTENER_NAMES: Key<Str> =
     Key::new("klamm.replica.listener.names", Some(""));
+pub const KLAMM_REPLICATION_BUCKET_CREDENTIALS_DIR: Key<Option<Str>> =
+    Key::new("klamm.replication.bucket.credentials.dir", None);
+pub const KLAMM_REPLICATION_BUCKET_MIN_BYTES: Key<u32> =
+    Key::new("klamm.replication.bucket.min.bytes", Some("524288"));
+pub const KLAMM_REPLICATION_BUCKET_URL: Key<Option<Str>> =
+    Key::new("klamm.replication.bucket.url", None);
 pub const KLAMM_REPLICATION_FACTOR_EXCESS: Key<Str> =
     Key::new("klamm.replication.factor.excess", Some("reject"));
+pub const KLAMM_REPLICATION_TRANSPORT: Key<Str> =
+    Key::new("klamm.replication.transport", Some("direct"));
 pub const KLAMM_RESTORE_ACCEPT_LOSS: Key<bool> =
     Key::new("klamm.restore.accept.loss", Some("false"));
 pub const KLAMM_RESTORE_CREDENTIALS_DIR: Key<Option<Str>> =
@@ -760,7 +768,11 @@ pub(crate) fn read_all(settings: &crate::Settings) {
     let _ = settings.read(KLAMM_REGISTRY_LISTENER);
     let _ = settings.read(KLAMM_REGISTRY_SECURITY_LISTENER);
     let _ = settings.read(KLAMM_REPLICA_LISTENER_NAMES);
+    let _ = settings.read(KLAMM_REPLICATION_BUCKET_CREDENTIALS_DIR);
+    let _ = settings.read(KLAMM_REPLICATION_BUCKET_MIN_BYTES);
+    let _ = settings.read(KLAMM_REPLICATION_BUCKET_URL);
     let _ = settings.read(KLAMM_REPLICATION_FACTOR_EXCESS);
+    let _ = settings.read(KLAMM_REPLICATION_TRANSPORT);
     let _ = settings.read(KLAMM_RESTORE_ACCEPT_LOSS);
     let _ = settings.read(KLAMM_RESTORE_CREDENTIALS_DIR);
     let _ = settings.read(KLAMM_RESTORE_PARTIAL);

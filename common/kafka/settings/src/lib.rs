@@ -54,6 +54,6 @@ pub use skipped::{SKIP_DAMAGED, skipped_offsets};
 pub use throttled::ThrottledReplicas;
 pub use topic::TOPIC;
 pub use topic_settings::{
-    MAX_IDLE, SchemaValidation, TimestampType, TopicSettings, check_topic, check_topic_together,
+    MAX_IDLE, SchemaValidation, TRANSPORT, TimestampType, TopicSettings, check_topic, check_topic_together,
 };
 pub use value::{Value, elements};

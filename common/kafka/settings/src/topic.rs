@@ -19,6 +19,7 @@ pub(super) const NEVER: &str = "9223372036854775807";
 pub(super) const ONLY_PRODUCED: &str =
     "it applies to produced records, and never stops compaction or a search by time";
 pub(super) const DURABILITIES: &[&str] = &["replicated", "fsync"];
+pub(super) const TRANSPORTS: &[&str] = &["direct", "bucket"];
 const BY_TOPIC: &str = "io.confluent.kafka.serializers.subject.TopicNameStrategy";
 
 /// Definitions of all topic settings, in alphabetical order.
@@ -72,6 +73,8 @@ pub const TOPIC: &[ConfigDef] = &[
         .topic(&[same("klamm.durability")]),
     long(crate::MAX_IDLE, "-1", BetweenOr(1000, i64::MAX, -1), "Longest time without a write to any partition of the topic. After it the health check idle-topic fails. With -1 the check judges the topic by its own past.")
         .topic(&[]),
+    text(crate::TRANSPORT, "direct", OneOf(TRANSPORTS), "Path of the records to followers in other racks. direct: the network. bucket (preview): the object storage of klamm.replication.bucket.url, which saves cross-zone traffic, and makes acks=all take up to 1.5 s.")
+        .topic(&[same(crate::TRANSPORT)]),
     text("klamm.schema.validation", "none", OneOf(&["none", "id", "record"]), "Contract for the values of produced records. id: each names a schema of the subject TOPIC-value. record: each also decodes with that schema. Needs the schema registry (klamm.registry.listener).")
         .topic(&[]),
     list(crate::SKIP_DAMAGED, "", Check(|text| crate::skipped_offsets(text).is_some(), "partition:offset pairs"), "Damaged records that are given up if no replica provides them: partition:offset pairs, each with any offset of a damaged range. Their bytes are kept in a file.")

@@ -10,6 +10,9 @@ const ANY_RECORD_BYTES: u32 = 2_147_483_639;
 /// The name of the setting for the longest time without a write.
 pub const MAX_IDLE: &str = "klamm.max.idle.ms";
 
+/// The name of the setting for the path of records to followers.
+pub const TRANSPORT: &str = "klamm.replication.transport";
+
 /// Source of record timestamps.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TimestampType {
@@ -40,6 +43,8 @@ pub struct TopicSettings {
     pub is_excluded_from_backup: bool,
     /// `klamm.check.records`
     pub checks_records: bool,
+    /// `klamm.replication.transport` is `bucket`.
+    pub replicates_through_bucket: bool,
     /// `klamm.schema.validation` and `confluent.value.schema.validation`
     pub value_validation: SchemaValidation,
     /// `confluent.key.schema.validation`
@@ -126,6 +131,7 @@ impl TopicSettings {
             delete: elements(&policy).any(|one| one == "delete"),
             is_excluded_from_backup: reader.flag("klamm.backup.exclude"),
             checks_records: !reader.text("klamm.check.records").trim().eq_ignore_ascii_case("false"),
+            replicates_through_bucket: reader.text(TRANSPORT).trim() == "bucket",
             value_validation: validation_if("confluent.value.schema.validation").unwrap_or(validation),
             key_validation: validation_if("confluent.key.schema.validation")
                 .unwrap_or(SchemaValidation::None),

@@ -21,6 +21,7 @@ mod patient;
 mod producers;
 mod prometheus;
 mod quickstart;
+mod racks;
 mod report;
 mod routine;
 mod security;
@@ -88,6 +89,7 @@ fn each_rule_has_a_cluster_that_triggers_it() {
         outages::CONNECTOR,
         outages::TABLE,
         outages::WORKER,
+        racks::COSTLY,
     ];
     let triggered: BTreeSet<_> = lists.concat().into_iter().map(|(rule, _)| rule).collect();
     assert_eq!(triggered, klamm_advice::rule_names().collect());

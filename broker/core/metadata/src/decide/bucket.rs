@@ -1,13 +1,16 @@
 //! The cluster's claim to its bucket, and the rules for tiered topics.
 
-use super::{Refused, RetentionDefaults, hidden, is_internal};
+use super::{Refused, RetentionDefaults, SCHEMAS, hidden, is_internal};
 use crate::{Image, Record, Resource};
 use klamm_protocol::ErrorCode;
-use klamm_settings::{Values, elements};
+use klamm_settings::{TRANSPORT, Values, elements};
 use klamm_types::{Str, Uuid};
 
 /// A broker with `klamm.bucket.url` has this feature in its registration. It is never finalized.
 pub const BUCKET_FEATURE: &str = "klamm.bucket";
+
+/// The same for `klamm.replication.bucket.url`.
+pub const TRANSIT_FEATURE: &str = "klamm.replication.bucket";
 
 const TIERED: &str = "remote.storage.enable";
 
@@ -59,6 +62,27 @@ pub fn excludes_from_backup(values: &Values) -> bool {
 
 pub(super) fn is_on(values: &Values, name: &str) -> bool {
     values.get(name).is_some_and(|value| value.trim().eq_ignore_ascii_case("true"))
+}
+
+/// Returns true if a follower may be downloading records from the replication bucket.
+#[must_use]
+pub fn has_replication_bucket(image: &Image) -> bool {
+    image.brokers().flat_map(|broker| &broker.features).any(|feature| feature.name == TRANSIT_FEATURE)
+}
+
+/// The timeouts of coordinators and of the registry allow for no second of latency.
+#[must_use]
+pub fn may_replicate_through_bucket(topic: &str) -> bool {
+    !is_internal(topic) && topic != SCHEMAS
+}
+
+pub(super) fn check_transport(topic: &str, values: &Values) -> Result<(), Refused> {
+    let is_bucket = values.get(TRANSPORT).is_some_and(|value| value.trim() == "bucket");
+    if is_bucket && !may_replicate_through_bucket(topic) {
+        let text = format!("{TRANSPORT}=bucket is not possible for the internal topic {topic}.");
+        return Err(Refused::new(ErrorCode::InvalidConfig, text));
+    }
+    Ok(())
 }
 
 /// Checks the new settings of a topic by Kafka's rules for tiered storage (KIP-405, KIP-950).

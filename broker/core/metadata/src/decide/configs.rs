@@ -284,6 +284,7 @@ pub(super) fn changed_to(
         let all_brokers = image.config(&Resource::all_brokers());
         let defaults = super::RetentionDefaults::of(Layers { broker: &Values::new(), all_brokers, file });
         super::bucket::check_tiering(image, &resource.name, &values, defaults)?;
+        super::bucket::check_transport(&resource.name, &values)?;
     }
     if resource.kind == ResourceKind::Group && !values.is_empty() {
         check_group_features(image)?;

@@ -75,6 +75,7 @@ pub fn create_topic(
     let mut configs = checked_configs(&new.configs)?;
     super::migration::check_settings(image, &Values::new(), &configs)?;
     super::bucket::check_tiering(image, &new.name, &configs, defaults.retention)?;
+    super::bucket::check_transport(&new.name, &configs)?;
     let assignments =
         if new.assignments.is_empty() { choose(load, defaults, new)? } else { manual(image, new)? };
     let factor = requested_factor(defaults, new);

@@ -54,7 +54,10 @@ pub use auto_create::{auto_topic, share_state_topic, transaction_state_topic};
 pub use brokers::{
     Registration, register_broker, register_controller, step_before_registration, unregister_controller,
 };
-pub use bucket::{BUCKET_FEATURE, BucketClaim, excludes_from_backup, is_excluded_from_backup, reads_bucket};
+pub use bucket::{
+    BUCKET_FEATURE, BucketClaim, TRANSIT_FEATURE, excludes_from_backup, has_replication_bucket,
+    is_excluded_from_backup, may_replicate_through_bucket, reads_bucket,
+};
 pub use client_quotas::alter_quotas;
 pub use configs::{Alteration, Operation, alter_configs, replace_configs};
 pub use create_partitions::{NewPartitions, create_partitions};

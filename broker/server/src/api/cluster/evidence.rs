@@ -6,7 +6,10 @@ use klamm_evidence::{ClientActivity, Evidence, Process};
 use klamm_metadata::decide::{SCHEMAS, is_internal};
 use klamm_monitor::{checks, metrics::topic_traffic};
 use klamm_security::acl::Operation;
-use klamm_types::Mono;
+use klamm_types::{Mono, Str};
+
+/// The operator needs the users only of such topics, to tell whether they were locked out.
+const JUST_FALLEN_SILENT_MILLIS: std::ops::Range<u64> = 60_000..3_600_000;
 
 /// The same permission shows the end offsets of a topic.
 pub fn traffic(call: &Call) -> Evidence {
@@ -19,9 +22,16 @@ pub fn traffic(call: &Call) -> Evidence {
         let counters = &call.broker.shards.outbox().topic_traffic;
         let age = |time: Mono| call.arrived.since(time).as_millis() as u64;
 
-        let uses = counters.last_uses().into_iter().filter(|(name, _)| is_shown(name));
-        evidence.unused_millis = uses.map(|(name, time)| (name.to_string(), age(time))).collect();
-        evidence.denied_millis = counters.last_denial().map(age);
+        for (name, time, users) in counters.last_uses().into_iter().filter(|(name, ..)| is_shown(name)) {
+            evidence.unused_millis.insert(name.to_string(), age(time));
+            if JUST_FALLEN_SILENT_MILLIS.contains(&age(time)) && !users.is_empty() {
+                evidence.topic_users.insert(name.to_string(), users.iter().map(Str::to_string).collect());
+            }
+        }
+
+        evidence.denied_users =
+            counters.denials().into_iter().map(|(user, time)| (user.to_string(), age(time))).collect();
+        evidence.denied_millis = evidence.denied_users.values().copied().min();
     }
     evidence
 }
@@ -36,6 +46,7 @@ pub async fn of_broker(call: &Call) -> Evidence {
     }
 
     evidence.clients = node.metrics.clients.report(node.now());
+    evidence.readers = node.metrics.readers.report(node.now());
     evidence.process = node.world.usage().await.map(|usage| Process {
         cores: usage.cores,
         open_files: usage.open_files,

@@ -1,6 +1,11 @@
 //! Fetch: reads records on the log threads, and waits for more if the client asks for it.
 
-use super::{archived::add_archived, empty_batches::omit_empty_batches, fetch_records::load_records};
+use super::{
+    archived::add_archived,
+    empty_batches::omit_empty_batches,
+    fetch_racks::{CrossRackRecords, held_until, wait_while_held},
+    fetch_records::load_records,
+};
 use crate::{
     api::call::Call,
     fetch::{DuePartition, ReadOutcome, ReportedOffsets, SessionFetch, SessionRequest},
@@ -8,8 +13,8 @@ use crate::{
     state::RequiredRole,
 };
 use klamm_partition::{
-    ANY_REPLICA, AbortedRange, FetchClient, FollowerId, LocalPartition, PartitionFetch, PartitionKey,
-    ReadRequest, ReadResult, Reader, ResponseRoom,
+    ANY_REPLICA, AbortedRange, FetchClient, FollowerId, Holdback, LocalPartition, PartitionFetch,
+    PartitionKey, ReadRequest, ReadResult, Reader, ResponseRoom,
 };
 use klamm_protocol::{
     ErrorCode, FetchRequest, FetchResponse, Records,
@@ -64,7 +69,8 @@ pub async fn handle(call: Arc<Call>, request: FetchRequest) -> FetchResponse {
     let bytes_max = u32::try_from(request.max_bytes).unwrap_or(0).min(call.broker.fetches.bytes_max);
     let bytes_max = call.limit_fetched_bytes(bytes_max);
     let (session, incremental) = (fetch.session, fetch.incremental);
-    let outcomes = read_enough(&call, &request, fetch, bytes_max).await;
+    let client = client_of(&call, &request);
+    let outcomes = read_enough(&call, &request, &client, fetch, bytes_max).await;
     if call.broker.linger.has_begun() {
         // KafkaJS deadlocks when it gets records from a broker that its metadata no longer lists.
         call.hang_up("the broker is stopping");
@@ -75,9 +81,10 @@ pub async fn handle(call: Arc<Call>, request: FetchRequest) -> FetchResponse {
     let mut topics: BTreeMap<usize, FetchableTopicResponse> = BTreeMap::new();
     let mut order: BTreeMap<PartitionKey, usize> = BTreeMap::new();
     let mut names_leader = false;
+    let mut cross_rack = CrossRackRecords::begin(&call, &request, &client);
     for (DuePartition { key, .. }, outcome) in outcomes {
         let (outcome, aborted) = match request.isolation_level {
-            READ_COMMITTED => with_aborted(&call, &client_of(&call, &request), &key, outcome).await,
+            READ_COMMITTED => with_aborted(&call, &client, &key, outcome).await,
             _ => (outcome, None),
         };
         let outcome = match outcome {
@@ -85,6 +92,9 @@ pub async fn handle(call: Arc<Call>, request: FetchRequest) -> FetchResponse {
             error => error,
         };
         outcome.iter().for_each(ReadResult::count_sent);
+        if let (Some(cross_rack), Ok(read)) = (&mut cross_rack, &outcome) {
+            cross_rack.add(read);
+        }
         let is_reported = record_result(&call, session, &key, &outcome);
         if incremental && !is_reported {
             continue;
@@ -103,6 +113,9 @@ pub async fn handle(call: Arc<Call>, request: FetchRequest) -> FetchResponse {
     }
     response.responses = topics.into_values().collect();
     load_records(&call.broker.node.world, &mut response).await;
+    if let Some(cross_rack) = cross_rack {
+        cross_rack.finish(&call, &request, &mut response).await;
+    }
     if names_leader {
         let nodes = call.broker.metadata.broker_addresses(&call.peer.listener).into_iter();
         response.node_endpoints = nodes
@@ -137,6 +150,7 @@ fn record_use(call: &Call, request: &FetchRequest, outcomes: &[(DuePartition, Ou
 
     for counters in outcomes.iter().filter_map(|(_, outcome)| outcome.as_ref().ok()?.fetched.as_ref()) {
         counters.record_use(call.arrived);
+        counters.record_user(call.client.principal.name());
     }
 }
 
@@ -159,6 +173,8 @@ fn authorization_error(request: &FetchRequest) -> FetchResponse {
 
 fn session_request(call: &Call, request: &FetchRequest) -> SessionRequest {
     let by_id = call.version >= TOPIC_IDS_FROM;
+    let reader = reader_of(call, request);
+    let may_have_consumers = reader == Reader::Follower && call.broker.fetches.rack_aware;
     let key = |id, name: &klamm_types::Str, partition| PartitionKey {
         id: klamm_types::TopicId(id),
         name: name.clone(),
@@ -172,6 +188,7 @@ fn session_request(call: &Call, request: &FetchRequest) -> SessionRequest {
                 current_leader_epoch: LeaderEpoch(partition.current_leader_epoch),
                 last_fetched_epoch: LeaderEpoch(partition.last_fetched_epoch),
                 log_start: Offset(partition.log_start_offset),
+                has_consumers: may_have_consumers && !partition.has_no_consumers,
             };
             (key(topic.topic_id, &topic.topic, partition.partition), fetch)
         })
@@ -183,7 +200,7 @@ fn session_request(call: &Call, request: &FetchRequest) -> SessionRequest {
         session: request.session_id,
         epoch: request.session_epoch,
         by_id,
-        reader: reader_of(call, request),
+        reader,
         limit: limit_of(call, request),
         partitions: partitions.collect(),
         forgotten: forgotten.collect(),
@@ -227,11 +244,7 @@ fn brokers_in_rack(call: &Call, rack: &str) -> Arc<[BrokerId]> {
 }
 
 fn reader_of(call: &Call, request: &FetchRequest) -> Reader {
-    match follower_of(call, request) {
-        None => Reader::Consumer,
-        Some(_) if call.broker.fetches.rack_aware => Reader::FollowerWithConsumers,
-        Some(_) => Reader::Follower,
-    }
+    if follower_of(call, request).is_some() { Reader::Follower } else { Reader::Consumer }
 }
 
 /// The end of the records that the client may read.
@@ -247,19 +260,22 @@ fn limit_of(call: &Call, request: &FetchRequest) -> Limit {
 async fn read_enough(
     call: &Call,
     request: &FetchRequest,
+    client: &FetchClient,
     fetch: SessionFetch,
     bytes_max: u32,
 ) -> Vec<(DuePartition, Outcome)> {
     let wait = Duration::from_millis(u64::try_from(request.max_wait_ms).unwrap_or(0));
     let deadline = call.arrived.plus(wait);
     let min_bytes = u32::try_from(request.min_bytes).unwrap_or(0).min(bytes_max);
-    let (limit, client) = (limit_of(call, request), client_of(call, request));
+    let limit = limit_of(call, request);
     let room = ResponseRoom::new(bytes_max);
     let reader = reader_of(call, request);
     let SessionFetch { session, mut due, watch, incremental } = fetch;
     let closes_session = !incremental && due.is_empty(); // a request without partitions only closes its session
     loop {
-        let mut outcomes = read_warm(call, &due, (room, limit, &client)).await;
+        let held_until = held_until(call, request, client);
+        let holdback = if held_until.is_some() { Holdback::All } else { throttle_of(call, client) };
+        let mut outcomes = read_warm(call, &due, (room, limit, client, holdback)).await;
         let (world, mut has_waited) = (&call.broker.node.world, false);
         if outcomes.iter().flatten().any(|read| read.archived.is_some()) {
             let give_up = async { world.deadline(deadline, watch.wait()).await.unwrap_or_default() };
@@ -278,11 +294,26 @@ async fn read_enough(
             || has_waited && call.broker.node.now() >= deadline
             || outcomes.iter().flatten().any(|read| read.diverging.is_some() || read.preferred.is_some())
             || has_new_offsets(call, session, reader, &due, &outcomes);
-        if enough || !has_waited && world.deadline(deadline, watch.wait()).await.is_err() {
+        let change = async {
+            match held_until {
+                Some(until) => Box::pin(wait_while_held(call, &watch, until)).await,
+                None => watch.wait().await,
+            }
+        };
+        if enough || !has_waited && world.deadline(deadline, change).await.is_err() {
             return due.into_iter().zip(outcomes).collect();
         }
         // a fetch without a session reads all its partitions again
         due = due_again(call, session, &due, &outcomes).unwrap_or(due);
+    }
+}
+
+fn throttle_of(call: &Call, client: &FetchClient) -> Holdback {
+    let is_follower = matches!(client, FetchClient::Follower(_));
+    if is_follower && call.broker.throttles.leader.is_exceeded(call.broker.node.now()) {
+        Holdback::Throttled
+    } else {
+        Holdback::None
     }
 }
 
@@ -314,17 +345,15 @@ fn has_new_offsets(
     due: &[DuePartition],
     outcomes: &[Outcome],
 ) -> bool {
-    let has_readers = match reader {
-        Reader::Follower => false,
-        Reader::FollowerWithConsumers => true,
-        Reader::Consumer | Reader::Deleter => return false,
-    };
+    if reader != Reader::Follower {
+        return false;
+    }
+
     let sessions = call.broker.fetches.sessions();
-    let mut read =
-        due.iter().zip(outcomes).filter_map(|(due, outcome)| Some((&due.key, outcome.as_ref().ok()?)));
-    read.any(|(key, read)| {
+    let mut read = due.iter().zip(outcomes).filter_map(|(due, outcome)| Some((due, outcome.as_ref().ok()?)));
+    read.any(|(DuePartition { key, fetch, .. }, read)| {
         sessions.lacks_log_start(session, key, read.log_start)
-            || has_readers && sessions.lacks_high_watermark(session, key, read.high_watermark)
+            || fetch.has_consumers && sessions.lacks_high_watermark(session, key, read.high_watermark)
     })
 }
 
@@ -335,6 +364,8 @@ fn local_partition(
 ) -> Result<LocalPartition, ErrorCode> {
     let (broker, PartitionKey { id, name, partition }) = (&call.broker, key);
     let role = match client {
+        // Consumers return to the leader only every few minutes, and would fall behind with this replica until then.
+        FetchClient::Consumer { .. } if broker.fetches.rack_aware => RequiredRole::InSync,
         FetchClient::Consumer { .. } | FetchClient::Peer => RequiredRole::Replica,
         FetchClient::LeaderOnlyConsumer | FetchClient::Follower(_) => RequiredRole::Leader,
     };
@@ -361,7 +392,7 @@ fn local_partition(
 async fn read_warm(
     call: &Call,
     due: &[DuePartition],
-    limits: (ResponseRoom, Limit, &FetchClient),
+    limits: (ResponseRoom, Limit, &FetchClient, Holdback),
 ) -> Vec<Outcome> {
     let world = &call.broker.node.world;
     let mut outcomes = Vec::new();
@@ -381,7 +412,7 @@ async fn read_warm(
 async fn read(
     call: &Call,
     due: &[DuePartition],
-    (mut room, limit, client): (ResponseRoom, Limit, &FetchClient),
+    (mut room, limit, client, holdback): (ResponseRoom, Limit, &FetchClient, Holdback),
     waits: bool,
 ) -> Vec<Outcome> {
     let partitions: Vec<_> = due.iter().map(|due| local_partition(call, &due.key, client)).collect();
@@ -389,9 +420,6 @@ async fn read(
         .iter()
         .map(|partition| Err(partition.as_ref().err().copied().unwrap_or(ErrorCode::NotLeaderOrFollower)))
         .collect();
-    let throttle = &call.broker.throttles.leader;
-    let over_rate =
-        matches!(client, FetchClient::Follower(_)) && throttle.is_exceeded(call.broker.node.now());
     let mut by_shard: BTreeMap<usize, Vec<(usize, ReadRequest)>> = BTreeMap::new();
     let mut shards = Vec::new();
     for (slot, partition) in partitions.iter().enumerate() {
@@ -401,7 +429,7 @@ async fn read(
         }
         let DuePartition { fetch, interest, .. } = &due[slot];
         let (fetch, client, interest) = (fetch.clone(), client.clone(), Some(Arc::clone(interest)));
-        let item = ReadRequest { partition: partition.id, fetch, limit, client, over_rate, interest, waits };
+        let item = ReadRequest { partition: partition.id, fetch, limit, client, holdback, interest, waits };
         by_shard.entry(partition.shard).or_default().push((slot, item));
     }
     for shard in shards {

@@ -150,7 +150,7 @@ fn find(shard: &mut Shard, partition: TopicIdPartition, query: OffsetQuery) -> L
     let epoch = query.current_leader_epoch;
     let replica = match query.role {
         RequiredRole::Leader => shard.leader(partition, epoch),
-        RequiredRole::Replica => shard.replica(partition, epoch),
+        RequiredRole::InSync | RequiredRole::Replica => shard.replica(partition, epoch),
     };
     let replica = replica?;
     let needs_bucket = query.timestamp.0 >= 0 || [-3, -5, -6].contains(&query.timestamp.0);

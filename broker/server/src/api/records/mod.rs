@@ -5,6 +5,7 @@ mod empty_batches;
 mod archived;
 pub mod delete_records;
 pub mod fetch;
+mod fetch_racks;
 mod fetch_records;
 pub mod list_offsets;
 pub mod offset_for_leader_epoch;

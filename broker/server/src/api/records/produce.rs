@@ -85,8 +85,10 @@ pub fn start(call: Call, frame: &RequestFrame, reservation: Reservation) -> Pend
             call.broker.node.metrics.produce_results.count(outcome.as_ref().err().map(|error| error.code));
         }
         activity.finish(&call, &outcomes);
-        let now = call.broker.node.now();
-        call.broker.node.metrics.produce_latency.record(now, now.since(call.arrived));
+        if !call.connection.produces.waits_for_bucket() {
+            let now = call.broker.node.now();
+            call.broker.node.metrics.produce_latency.record(now, now.since(call.arrived));
+        }
         if let Some(trace) = trace {
             trace.finish(&call, &outcomes);
         }
@@ -189,7 +191,7 @@ fn validate(
     let rules = call
         .connection
         .produces
-        .rules(&call.broker, local.id.topic)
+        .rules(&call.broker, local.id.topic, call.client.principal.name())
         .ok_or(ErrorCode::UnknownTopicOrPartition)?;
     if rules.is_closed {
         return refused(ErrorCode::NotLeaderOrFollower, "the topic is being deleted");

@@ -17,6 +17,9 @@ use klamm_types::{TopicId, Wall};
 const SAMPLE_BYTES_MIN: usize = 2048;
 const SAMPLE_BYTES_MAX: usize = 16 * 1024;
 
+/// A batch that has filled the default `batch.size` of Java's producer, by its estimate of the compression.
+const FULL_DEFAULT_BYTES: std::ops::RangeInclusive<u64> = 12 << 10..=17 << 10;
+
 /// This is 1973 in milliseconds, and the year 5138 in seconds.
 const SECONDS_MAX: Wall = Wall(100_000_000_000);
 
@@ -85,6 +88,8 @@ impl ProduceActivity {
         sum.batches += 1;
         sum.records += u64::try_from(header.record_count).unwrap_or(0);
         sum.bytes += bytes;
+        sum.full_batches_through_bucket +=
+            u64::from(rules.through_bucket && acks == -1 && FULL_DEFAULT_BYTES.contains(&bytes));
         match acks {
             0 => sum.batches_acks_0 += 1,
             1 => sum.batches_acks_1 += 1,

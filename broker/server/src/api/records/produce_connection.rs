@@ -7,6 +7,7 @@ use klamm_registry_server::BatchContract;
 use klamm_settings::{TimestampType, TopicSettings};
 use klamm_types::{Mono, TopicId, Wall};
 use parking_lot::Mutex;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::{
     collections::BTreeMap,
     sync::{Arc, Weak},
@@ -18,7 +19,10 @@ use tokio::sync::oneshot::{self, error::TryRecvError};
 const SAMPLE_INTERVAL: Duration = Duration::from_secs(10);
 
 #[derive(Default)]
-pub struct ProduceConnection(Mutex<State>);
+pub struct ProduceConnection {
+    state: Mutex<State>,
+    waits_for_bucket: AtomicBool,
+}
 
 #[derive(Default)]
 struct State {
@@ -40,6 +44,8 @@ pub struct TopicRules {
     pub is_closed: bool,
     /// `None` if retention does not look at the producer's timestamps.
     pub expiry: Option<Expiry>,
+    /// The topic is replicated through the bucket.
+    pub through_bucket: bool,
 }
 
 #[derive(Clone, Copy)]
@@ -50,13 +56,19 @@ pub struct Expiry {
 }
 
 impl ProduceConnection {
+    /// Returns true if the connection writes to a topic that is replicated through the bucket. Responses keep their
+    /// order, so all its requests are slow by design.
+    pub fn waits_for_bucket(&self) -> bool {
+        self.waits_for_bucket.load(Ordering::Relaxed)
+    }
+
     /// Returns true for the first produce request of the connection.
     pub(super) fn begin(&self) -> bool {
-        !std::mem::replace(&mut self.0.lock().has_begun, true)
+        !std::mem::replace(&mut self.state.lock().has_begun, true)
     }
 
     pub(super) fn is_sample_due(&self, now: Mono) -> bool {
-        let mut state = self.0.lock();
+        let mut state = self.state.lock();
         let is_due = now >= state.next_sample;
         if is_due {
             state.next_sample = now.plus(SAMPLE_INTERVAL);
@@ -66,28 +78,31 @@ impl ProduceConnection {
 
     /// Returns the end of an earlier request that still has batches to check.
     pub(super) fn take_unfinished(&self) -> Option<oneshot::Receiver<()>> {
-        let mut end = self.0.lock().unfinished.take()?;
+        let mut end = self.state.lock().unfinished.take()?;
         (end.try_recv() == Err(TryRecvError::Empty)).then_some(end)
     }
 
     /// Makes the next request wait until the result is dropped.
     pub(super) fn begin_unfinished(&self) -> oneshot::Sender<()> {
         let (finished, end) = oneshot::channel();
-        self.0.lock().unfinished = Some(end);
+        self.state.lock().unfinished = Some(end);
         finished
     }
 
     /// Returns `None` if the topic was deleted.
-    pub(super) fn rules(&self, broker: &Broker, topic: TopicId) -> Option<TopicRules> {
-        let (image, mut state) = (broker.metadata.image(), self.0.lock());
+    pub(super) fn rules(&self, broker: &Broker, topic: TopicId, user: &str) -> Option<TopicRules> {
+        let (image, mut state) = (broker.metadata.image(), self.state.lock());
         if state.image.as_ptr() != Arc::as_ptr(&image) {
             state.image = Arc::downgrade(&image);
             state.rules.clear();
+            self.waits_for_bucket.store(false, Ordering::Relaxed);
         }
         if let Some(rules) = state.rules.get(&topic) {
             return Some(rules.clone());
         }
         let found = image.topic_by_id(topic)?;
+        broker.shards.outbox().topic_traffic.record_user(topic, user);
+
         let settings = broker.node.topic_settings(&image, found);
         let contract = BatchContract::of(broker.registry.as_ref(), &found.name, &settings);
         let expiry = expiry_of(&settings, broker.node.world.clock.now().wall);
@@ -96,7 +111,9 @@ impl ProduceConnection {
             contract,
             is_closed: is_closed(&image, found),
             expiry,
+            through_bucket: crate::transit::applies_to(&broker.node.settings, &found.name, &settings),
         };
+        self.waits_for_bucket.fetch_or(rules.through_bucket, Ordering::Relaxed);
         state.rules.insert(topic, rules.clone());
         Some(rules)
     }

@@ -16,6 +16,7 @@ fn fetch(offset: i64) -> PartitionFetch {
         current_leader_epoch: LeaderEpoch::NONE,
         last_fetched_epoch: LeaderEpoch::NONE,
         log_start: Offset::NONE,
+        has_consumers: false,
     }
 }
 

@@ -140,6 +140,7 @@ impl Buckets {
             own: self.own.as_ref().map(open),
             source: self.source.as_ref().map(open),
             parents: Some(Arc::new(move |url| Arc::clone(&parents[url]))),
+            transit: None,
         }
     }
 

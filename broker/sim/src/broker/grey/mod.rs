@@ -84,6 +84,7 @@ pub(super) async fn random(simulation: Simulation) -> Result<(), Violation> {
     let settings = if random.once_in(3) { SHORT_SESSIONS } else { LONG_SESSIONS };
     let layout =
         Layout { brokers, settings, two_directories: random.once_in(2), ..Layout::single(durability) };
+    let layout = Layout { racks: random.once_in(2), ..layout }.sometimes_through_bucket(&simulation);
 
     let invariants = Invariants::listen(&simulation, Promise::Everything);
     let grey = GreyCluster::start(&simulation, layout).await?;

@@ -253,8 +253,10 @@ fn starts() -> Offsets {
 
 fn reader_at(cluster: &Cluster, positions: &Offsets) -> Reader {
     // A backlog takes several fetches, and their limit falls within a batch.
+    // In clusters with racks, it reads from the first broker.
+    let rack = crate::broker::node::rack(1).into();
     let mut reader =
-        Reader::new(cluster, ReaderSettings { partition_bytes: 2000, ..ReaderSettings::default() });
+        Reader::new(cluster, ReaderSettings { partition_bytes: 2000, rack, ..ReaderSettings::default() });
     for (key, offset) in positions {
         reader.assign(key.clone(), *offset, None);
     }

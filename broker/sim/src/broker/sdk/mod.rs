@@ -35,6 +35,7 @@ const TIMEOUT: Duration = Duration::from_secs(15);
 
 pub async fn play(simulation: Simulation) -> Result<(), Violation> {
     let mut layout = Layout::random(&simulation, Durability::Replicated);
+    layout.racks = simulation.random().fork(100).once_in(2);
     if layout.brokers == 5 {
         layout.extra_faults = DEPOSES;
     }

@@ -68,7 +68,8 @@ pub(super) async fn random(simulation: Simulation) -> Result<(), Violation> {
             has_workload: true,
         }
     };
-    play(simulation, plan).await
+    let layout = plan.layout.sometimes_through_bucket(&simulation);
+    play(simulation, Plan { layout, ..plan }).await
 }
 
 async fn play(simulation: Simulation, plan: Plan) -> Result<(), Violation> {

@@ -54,6 +54,22 @@ fn a_cluster_lives_between_far_zones_with_slow_disks() {
 }
 
 #[test]
+fn hand_overs_lose_nothing_through_a_slow_bucket() {
+    let script: Script = |simulation| {
+        let transit_latency = Some(Duration::from_millis(800));
+        let plan = Plan {
+            layout: Layout { brokers: 3, transit_latency, ..Layout::single(Durability::Replicated) },
+            speeds: vec![Speed { round_trip_ms: 0, sync_ms: 0 }; 3],
+            is_sudden: false,
+            death: Death::Kill,
+            has_workload: false,
+        };
+        Box::pin(play(simulation, plan))
+    };
+    check(script, &[mutants::PaceHandOver]);
+}
+
+#[test]
 fn a_cluster_of_random_speeds_lives() {
     assert_eq!(crate::run(0, random).result, Ok(()));
 }

@@ -47,6 +47,7 @@ struct Clients {
 pub(super) async fn play(simulation: Simulation) -> Result<(), Violation> {
     let layout = Layout::random(&simulation, Durability::Replicated);
     let layout = Layout { transactions: true, compacts: simulation.random().once_in(3), ..layout };
+    let layout = layout.sometimes_through_bucket(&simulation);
     play_on(simulation, layout, Buckets::default()).await
 }
 

@@ -3,6 +3,9 @@
 //! A response moves the positions and starts the next fetch before the caller gets its records, so the broker works
 //! while the caller does. The next response is taken only when the caller has all records of the last one, which
 //! limits the memory to two responses for each broker.
+//!
+//! A leader can send a reader with a rack to a follower in that rack (KIP-392). The reader returns to the leader after
+//! any error, and every few minutes.
 
 mod fetched;
 
@@ -30,6 +33,12 @@ const BY_ID: i16 = 13;
 /// ahead.
 const PREFETCH_BYTES: usize = 2 << 20;
 
+/// The leader then chooses a replica again. Java's consumer has the same interval.
+const FOLLOWER_TIME_MAX: Duration = Duration::from_secs(300);
+/// After a follower has failed, the leaders serve all partitions for this long. They may not know of the failure, for
+/// example if only this client cannot reach it, and would send the reader back there.
+const LEADERS_ONLY_TIME: Duration = Duration::from_secs(30);
+
 #[derive(Clone, Debug)]
 pub struct ReaderSettings {
     /// Leaves out the records of aborted transactions, and waits for open ones.
@@ -42,6 +51,9 @@ pub struct ReaderSettings {
     pub wait: Duration,
     /// An offset after the end of its partition moves to the start, not to the end.
     pub rewind_past_end: bool,
+    /// `client.rack`, or empty. A follower may lack the last committed records, so a reader with a rack can count as
+    /// caught up without them.
+    pub rack: Str,
 }
 
 impl Default for ReaderSettings {
@@ -52,6 +64,7 @@ impl Default for ReaderSettings {
             partition_bytes: 4 << 20,
             wait: Duration::from_millis(500),
             rewind_past_end: false,
+            rack: Str::default(),
         }
     }
 }
@@ -68,6 +81,8 @@ struct Cursor {
     /// response in that order, and exceeds its limits only for the first batch.
     turn: u64,
     failing_since: Option<Mono>,
+    /// Set while its broker is a follower.
+    at_follower_until: Option<Mono>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -93,6 +108,7 @@ pub struct Reader {
     /// A cursor has changed since the last fetches were started.
     is_changed: bool,
     memory_bytes: usize,
+    leaders_only_until: Mono,
 }
 
 impl Reader {
@@ -109,6 +125,7 @@ impl Reader {
             turn: 0,
             is_changed: false,
             memory_bytes: usize::MAX,
+            leaders_only_until: Mono(0),
         }
     }
 
@@ -124,6 +141,7 @@ impl Reader {
             is_at_end: false,
             turn: 0,
             failing_since: None,
+            at_follower_until: None,
         };
         match from < until {
             true => self.cursors.insert(partition, cursor),
@@ -261,6 +279,7 @@ impl Reader {
         if let Some(cursor) = self.cursors.get_mut(key) {
             cursor.state = State::Ready(leader);
             cursor.leader_epoch = epoch;
+            cursor.at_follower_until = None;
         }
     }
 
@@ -269,6 +288,13 @@ impl Reader {
         let (now, mut may_retry) = (self.cluster.now(), error.is_retriable());
         for key in keys {
             let Some(cursor) = self.cursors.get_mut(key) else { continue };
+            // A follower learns of a new leader epoch at another moment than this reader.
+            let is_new_epoch =
+                matches!(error.code(), Some(ErrorCode::FencedLeaderEpoch | ErrorCode::UnknownLeaderEpoch));
+            if cursor.at_follower_until.take().is_some() && !is_new_epoch {
+                self.leaders_only_until = now.plus(LEADERS_ONLY_TIME);
+            }
+
             let failing = now.since(*cursor.failing_since.get_or_insert(now));
             cursor.state = State::NeedsLeader { at: now.plus(RETRY_AFTER.max(failing / 10)) };
             may_retry &= failing < self.cluster.timeout();
@@ -294,6 +320,9 @@ impl Reader {
         for (leader, mut cursors) in by_leader {
             cursors.sort_by_key(|(_, cursor)| cursor.turn);
             let mut request = request(&self.settings, &self.pinned, &cursors);
+            if self.cluster.now() >= self.leaders_only_until {
+                request.rack_id = self.settings.rack.clone();
+            }
             let share = i32::try_from(self.memory_bytes / responses).unwrap_or(i32::MAX);
             request.max_bytes = request.max_bytes.min(share.max(1));
             let version =
@@ -332,8 +361,10 @@ impl Reader {
             }
         }
         // A throttled response leaves partitions out.
+        let now = self.cluster.now();
         for cursor in self.cursors.values_mut().filter(|cursor| cursor.state == State::Fetching(broker)) {
-            cursor.state = State::Ready(broker);
+            let is_over = cursor.at_follower_until.is_some_and(|until| now >= until);
+            cursor.state = if is_over { State::NeedsLeader { at: now } } else { State::Ready(broker) };
         }
         outcome
     }
@@ -344,6 +375,16 @@ impl Reader {
         let Some(cursor) = cursor else { return Ok(()) };
         let what = || format!("fetch of {}-{} at {}", key.0, key.1, cursor.next);
         match check_error_code(data.error_code, None, what) {
+            // Only the leader's answer moves a position.
+            Err(error)
+                if error.code() == Some(ErrorCode::OffsetOutOfRange)
+                    && cursor.at_follower_until.is_some() =>
+            {
+                let now = self.cluster.now();
+                cursor.state = State::NeedsLeader { at: now };
+                self.leaders_only_until = now.plus(LEADERS_ONLY_TIME);
+                return Ok(());
+            }
             Err(error) if error.code() == Some(ErrorCode::OffsetOutOfRange) => {
                 (cursor.state, cursor.is_at_end) = (State::OutOfRange, false);
                 return Ok(());
@@ -351,6 +392,12 @@ impl Reader {
             Err(error) => return self.fail(&[key], error),
             Ok(()) => {}
         }
+        if data.preferred_read_replica >= 0 {
+            cursor.state = State::Ready(BrokerId(data.preferred_read_replica));
+            cursor.at_follower_until = Some(self.cluster.now().plus(FOLLOWER_TIME_MAX));
+            return Ok(());
+        }
+
         let end = if self.settings.read_committed { data.last_stable_offset } else { data.high_watermark };
         let fetched = Fetched::new(key, cursor.next, cursor.until, data)?;
         (cursor.is_at_end, cursor.failing_since) = (fetched.next.0 >= end, None);

@@ -22,6 +22,9 @@ mod probes;
 mod producer_tests;
 mod producers;
 mod quorum;
+#[cfg(test)]
+mod rack_tests;
+mod racks;
 mod refusals;
 mod restore;
 mod standby;
@@ -64,6 +67,7 @@ const AREAS: &[(Area, &[Rule])] = &[
     (Area::Cluster, backup::RULES),
     (Area::Cluster, bucket_repairs::RULES),
     (Area::Cluster, standby::RULES),
+    (Area::Cluster, racks::RULES),
     (Area::Cluster, access::RULES),
     (Area::Topics, topics::RULES),
     (Area::Clients, producers::RULES),

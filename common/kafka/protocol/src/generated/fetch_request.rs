@@ -36,6 +36,9 @@ pub struct FetchRequest {
 
     /// In versions 11–18.
     pub rack_id: Str,
+
+    /// In versions 13–18. Tag 10000.
+    pub record_delay_ms: i32,
 }
 
 impl Default for FetchRequest {
@@ -53,6 +56,7 @@ impl Default for FetchRequest {
             topics: Vec::new(),
             forgotten_topics_data: Vec::new(),
             rack_id: Str::default(),
+            record_delay_ms: -1,
         }
     }
 }
@@ -78,11 +82,13 @@ impl Structure for FetchRequest {
         let rack_id = if version >= 11 { reader.str(flexible)? } else { Str::default() };
         let mut cluster_id = None;
         let mut replica_state = ReplicaState::default();
+        let mut record_delay_ms = -1;
         if flexible {
             reader.tagged(|reader, tag| {
                 match tag {
                     0 => cluster_id = reader.nullable_str(true)?,
                     1 if version >= 15 => replica_state = ReplicaState::read(reader, version)?,
+                    10000 if version >= 13 => record_delay_ms = reader.i32()?,
                     _ => return Ok(false),
                 }
                 Ok(true)
@@ -101,6 +107,7 @@ impl Structure for FetchRequest {
             topics,
             forgotten_topics_data,
             rack_id,
+            record_delay_ms,
         })
     }
 
@@ -146,7 +153,8 @@ impl Structure for FetchRequest {
         if flexible {
             out.uvarint(
                 u32::from(self.cluster_id.is_some())
-                    + u32::from(version >= 15 && self.replica_state != ReplicaState::default()),
+                    + u32::from(version >= 15 && self.replica_state != ReplicaState::default())
+                    + u32::from(version >= 13 && self.record_delay_ms != -1),
             );
             if self.cluster_id.is_some() {
                 out.tag(0, |out| out.nullable_str(self.cluster_id.as_ref(), true))?;
@@ -155,6 +163,11 @@ impl Structure for FetchRequest {
             if version >= 15 && self.replica_state != ReplicaState::default() {
                 out.tag(1, |out| self.replica_state.write(out, version))?;
                 self.replica_state.write(out, version)?;
+            }
+            if version >= 13 && self.record_delay_ms != -1 {
+                out.uvarint(10000);
+                out.uvarint(4);
+                out.i32(self.record_delay_ms)?;
             }
         }
         Ok(())
@@ -252,6 +265,9 @@ pub struct FetchPartition {
 
     /// In versions 18. Tag 1.
     pub high_watermark: i64,
+
+    /// In versions 13–18. Tag 10000.
+    pub has_no_consumers: bool,
 }
 
 impl Default for FetchPartition {
@@ -265,6 +281,7 @@ impl Default for FetchPartition {
             partition_max_bytes: 0,
             replica_directory_id: Uuid::ZERO,
             high_watermark: i64::MAX,
+            has_no_consumers: false,
         }
     }
 }
@@ -282,11 +299,13 @@ impl Structure for FetchPartition {
         let partition_max_bytes = reader.i32()?;
         let mut replica_directory_id = Uuid::ZERO;
         let mut high_watermark = i64::MAX;
+        let mut has_no_consumers = false;
         if flexible {
             reader.tagged(|reader, tag| {
                 match tag {
                     0 if version >= 17 => replica_directory_id = reader.uuid()?,
                     1 if version >= 18 => high_watermark = reader.i64()?,
+                    10000 if version >= 13 => has_no_consumers = reader.bool()?,
                     _ => return Ok(false),
                 }
                 Ok(true)
@@ -301,6 +320,7 @@ impl Structure for FetchPartition {
             partition_max_bytes,
             replica_directory_id,
             high_watermark,
+            has_no_consumers,
         })
     }
 
@@ -328,7 +348,8 @@ impl Structure for FetchPartition {
         if flexible {
             out.uvarint(
                 u32::from(version >= 17 && self.replica_directory_id != Uuid::ZERO)
-                    + u32::from(version >= 18 && self.high_watermark != i64::MAX),
+                    + u32::from(version >= 18 && self.high_watermark != i64::MAX)
+                    + u32::from(version >= 13 && self.has_no_consumers),
             );
             if version >= 17 && self.replica_directory_id != Uuid::ZERO {
                 out.uvarint(0);
@@ -339,6 +360,11 @@ impl Structure for FetchPartition {
                 out.uvarint(1);
                 out.uvarint(8);
                 out.i64(self.high_watermark)?;
+            }
+            if version >= 13 && self.has_no_consumers {
+                out.uvarint(10000);
+                out.uvarint(1);
+                out.bool(self.has_no_consumers)?;
             }
         }
         Ok(())

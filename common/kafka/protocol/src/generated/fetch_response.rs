@@ -22,6 +22,9 @@ pub struct FetchResponse {
 
     /// In versions 16–18. Tag 0.
     pub node_endpoints: Vec<NodeEndpoint>,
+
+    /// In versions 13–18. Tag 10000.
+    pub objects: Vec<ObjectReference>,
 }
 
 impl Structure for FetchResponse {
@@ -36,6 +39,7 @@ impl Structure for FetchResponse {
             FetchableTopicResponse::read(reader, version)
         })?;
         let mut node_endpoints = Vec::new();
+        let mut objects = Vec::new();
         if flexible {
             reader.tagged(|reader, tag| {
                 match tag {
@@ -43,12 +47,17 @@ impl Structure for FetchResponse {
                         node_endpoints = reader
                             .array(true, NodeEndpoint::LEAST, |reader| NodeEndpoint::read(reader, version))?
                     }
+                    10000 if version >= 13 => {
+                        objects = reader.array(true, ObjectReference::LEAST, |reader| {
+                            ObjectReference::read(reader, version)
+                        })?
+                    }
                     _ => return Ok(false),
                 }
                 Ok(true)
             })?;
         }
-        Ok(Self { throttle_time_ms, error_code, session_id, responses, node_endpoints })
+        Ok(Self { throttle_time_ms, error_code, session_id, responses, node_endpoints, objects })
     }
 
     fn write<S: Sink>(&self, out: &mut S, version: i16) -> Result<(), EncodeError> {
@@ -71,13 +80,25 @@ impl Structure for FetchResponse {
                 version,
             });
         }
+        if version < 13 && !self.objects.is_empty() {
+            return Err(EncodeError::FieldAbsent { structure: "FetchResponse", field: "Objects", version });
+        }
         if flexible {
-            out.uvarint(u32::from(version >= 16 && !self.node_endpoints.is_empty()));
+            out.uvarint(
+                u32::from(version >= 16 && !self.node_endpoints.is_empty())
+                    + u32::from(version >= 13 && !self.objects.is_empty()),
+            );
             if version >= 16 && !self.node_endpoints.is_empty() {
                 out.tag(0, |out| {
                     out.array(&self.node_endpoints, true, |out, element| element.write(out, version))
                 })?;
                 out.array(&self.node_endpoints, true, |out, element| element.write(out, version))?;
+            }
+            if version >= 13 && !self.objects.is_empty() {
+                out.tag(10000, |out| {
+                    out.array(&self.objects, true, |out, element| element.write(out, version))
+                })?;
+                out.array(&self.objects, true, |out, element| element.write(out, version))?;
             }
         }
         Ok(())
@@ -148,6 +169,9 @@ pub struct PartitionData {
     /// In versions 11–18.
     pub preferred_read_replica: i32,
     pub records: Option<Records>,
+
+    /// In versions 13–18. Tag 10000.
+    pub moved_bytes: i32,
 }
 
 impl Default for PartitionData {
@@ -164,6 +188,7 @@ impl Default for PartitionData {
             aborted_transactions: Some(Vec::new()),
             preferred_read_replica: -1,
             records: None,
+            moved_bytes: 0,
         }
     }
 }
@@ -186,12 +211,14 @@ impl Structure for PartitionData {
         let mut diverging_epoch = EpochEndOffset::default();
         let mut current_leader = LeaderIdAndEpoch::default();
         let mut snapshot_id = SnapshotId::default();
+        let mut moved_bytes = 0;
         if flexible {
             reader.tagged(|reader, tag| {
                 match tag {
                     0 => diverging_epoch = EpochEndOffset::read(reader, version)?,
                     1 => current_leader = LeaderIdAndEpoch::read(reader, version)?,
                     2 => snapshot_id = SnapshotId::read(reader, version)?,
+                    10000 if version >= 13 => moved_bytes = reader.i32()?,
                     _ => return Ok(false),
                 }
                 Ok(true)
@@ -209,6 +236,7 @@ impl Structure for PartitionData {
             aborted_transactions,
             preferred_read_replica,
             records,
+            moved_bytes,
         })
     }
 
@@ -256,11 +284,19 @@ impl Structure for PartitionData {
                 version,
             });
         }
+        if version < 13 && self.moved_bytes != 0 {
+            return Err(EncodeError::FieldAbsent {
+                structure: "PartitionData",
+                field: "MovedBytes",
+                version,
+            });
+        }
         if flexible {
             out.uvarint(
                 u32::from(self.diverging_epoch != EpochEndOffset::default())
                     + u32::from(self.current_leader != LeaderIdAndEpoch::default())
-                    + u32::from(self.snapshot_id != SnapshotId::default()),
+                    + u32::from(self.snapshot_id != SnapshotId::default())
+                    + u32::from(version >= 13 && self.moved_bytes != 0),
             );
             if self.diverging_epoch != EpochEndOffset::default() {
                 out.tag(0, |out| self.diverging_epoch.write(out, version))?;
@@ -273,6 +309,11 @@ impl Structure for PartitionData {
             if self.snapshot_id != SnapshotId::default() {
                 out.tag(2, |out| self.snapshot_id.write(out, version))?;
                 self.snapshot_id.write(out, version)?;
+            }
+            if version >= 13 && self.moved_bytes != 0 {
+                out.uvarint(10000);
+                out.uvarint(4);
+                out.i32(self.moved_bytes)?;
             }
         }
         Ok(())
@@ -424,6 +465,33 @@ impl Structure for NodeEndpoint {
         out.str(&self.host, true)?;
         out.i32(self.port)?;
         out.nullable_str(self.rack.as_ref(), true)?;
+        out.uvarint(0);
+        Ok(())
+    }
+}
+/// A part of `FetchResponse`, versions 13–18.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct ObjectReference {
+    pub key: Str,
+    pub length: i32,
+    pub checksum: i32,
+}
+
+impl Structure for ObjectReference {
+    const LEAST: usize = 10;
+
+    fn read(reader: &mut Reader, _version: i16) -> Result<Self, DecodeError> {
+        let key = reader.str(true)?;
+        let length = reader.i32()?;
+        let checksum = reader.i32()?;
+        reader.tagged(|_, _| Ok(false))?;
+        Ok(Self { key, length, checksum })
+    }
+
+    fn write<S: Sink>(&self, out: &mut S, _version: i16) -> Result<(), EncodeError> {
+        out.str(&self.key, true)?;
+        out.i32(self.length)?;
+        out.i32(self.checksum)?;
         out.uvarint(0);
         Ok(())
     }

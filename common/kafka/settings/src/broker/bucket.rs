@@ -1,9 +1,10 @@
-//! Settings of the bucket: tiered storage, backup and restore.
+//! Settings of object storage: tiered storage, backup, restore and replication.
 
 use super::super::{
     ConfigDef, Kind,
-    ValidValues::{Any, Between, From},
-    definition::{flag, int, long, unset},
+    ValidValues::{Any, Between, From, OneOf},
+    definition::{flag, int, long, text, unset},
+    topic::TRANSPORTS,
 };
 
 pub(super) const BUCKET: &[ConfigDef] = &[
@@ -81,6 +82,34 @@ pub(super) const BUCKET: &[ConfigDef] = &[
         "Bucket for the backup and for tiered storage: s3://BUCKET/PREFIX, gs://BUCKET/PREFIX, \
          az://CONTAINER/PREFIX, or a directory that all brokers share. All nodes need the same.",
     ),
+    unset(
+        "klamm.replication.bucket.credentials.dir",
+        Kind::String,
+        Any,
+        "As klamm.bucket.credentials.dir, for klamm.replication.bucket.url.",
+    ),
+    int(
+        "klamm.replication.bucket.min.bytes",
+        "524288",
+        From(1),
+        "Size of the records in a follower's fetch response from which they pass through the replication bucket. \
+         For smaller ones the requests would cost more than the traffic.",
+    ),
+    unset(
+        "klamm.replication.bucket.url",
+        Kind::String,
+        Any,
+        "Bucket through which topics with klamm.replication.transport=bucket reach followers in other racks, in \
+         the form of klamm.bucket.url. It must be in the brokers' region and without versioning. All brokers need \
+         the same.",
+    ),
+    text(
+        crate::TRANSPORT,
+        "direct",
+        OneOf(TRANSPORTS),
+        "Default of the topic setting klamm.replication.transport. Internal topics are always replicated directly.",
+    )
+    .cluster_wide(),
     flag(
         "klamm.restore.accept.loss",
         "false",

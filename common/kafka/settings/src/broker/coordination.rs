@@ -373,7 +373,7 @@ pub(super) const QUORUM: &[ConfigDef] = &[
         "replica.selector.class",
         Kind::String,
         Any,
-        "Selection of the replica that consumers read from. If not set, it is the leader. org.apache.kafka.common.replica.RackAwareReplicaSelector sends consumers that set client.rack to an in-sync replica in that rack (KIP-392).",
+        "Selection of the replica that consumers read from. If not set or empty, it is the leader. org.apache.kafka.common.replica.RackAwareReplicaSelector, which the operator sets by default, sends consumers that set client.rack to an in-sync replica in that rack (KIP-392).",
     )
     .only(&["org.apache.kafka.common.replica.RackAwareReplicaSelector"], "Klamm loads no Java classes"),
     int("fetch.max.bytes", "57671680", From(1024), "Largest size of a fetch response in bytes."),
