@@ -44,8 +44,9 @@ impl Fate {
     /// `name` is that of one of the topics or subjects.
     fn describe(&self, terms: &Terms, name: &str) -> String {
         let Terms { kind, data, command, .. } = terms;
-        let remedy =
-            format!("Apply the {kind} again to manage the {data}, or delete it with `{command} {name}`");
+        let remedy = format!(
+            "Apply the {kind} again to manage the {data}, or have an administrator run `{command} {name}`"
+        );
 
         match self {
             Self::Scheduled(time) => format!(
@@ -54,8 +55,8 @@ impl Fate {
             ),
             Self::Deleted => format!("The {data} was deleted after its {kind}"),
             Self::InUse(clients) => format!(
-                "The {kind} was deleted, but the {data} is kept because it is used by {clients}. {remedy}. A {kind} \
-                 with onDelete: Delete and the annotation {}=true deletes it although it is in use",
+                "The {kind} was deleted, but the {data} is kept because it is used by {clients}. {remedy}. To delete \
+                 it yourself, apply the {kind} with onDelete: Delete and the annotation {}=true, and delete that",
                 annotation::DELETE_IN_USE
             ),
             Self::Doubtful(doubt) => format!("The {data} is kept because {}. {remedy}", doubt.describe(kind)),

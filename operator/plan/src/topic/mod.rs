@@ -14,7 +14,7 @@ pub use replicas::Replicas;
 pub use restore::{ObservedRestore, Restore, preview_restore};
 pub use status::{excluded_status, failed_status};
 pub use usage::{
-    Counts, LastRequests, SAMPLE_AGE_MIN_SECONDS, SAMPLE_LEAD_SECONDS, TrafficSample, clients,
+    ANY_USER, Counts, LastRequests, SAMPLE_AGE_MIN_SECONDS, SAMPLE_LEAD_SECONDS, TrafficSample, clients,
     has_lost_counts,
 };
 

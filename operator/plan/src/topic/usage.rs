@@ -4,8 +4,8 @@
 //! the traffic since a sample, and the groups that have members on the topic when it is due.
 //!
 //! But a User that is deleted with the Topic locks out its running clients, and many of them then crash. So if a broker
-//! has denied any client during the wait, silence proves nothing, and the clients at the start of the wait count too.
-//! That denial may name a group or a transactional id instead of the topic.
+//! has denied a user of the topic during the wait, silence proves nothing, and the clients at the start of the wait
+//! count too. That denial may name a group or a transactional id instead of the topic, or be a failed login.
 
 use crate::deletion::NOTICE_SECONDS_MAX;
 use std::collections::{BTreeMap, BTreeSet};
@@ -31,9 +31,14 @@ pub type TrafficSample = BTreeMap<i32, Counts>;
 pub struct LastRequests {
     /// By topic: a write, a fetch, or a denied attempt.
     pub topics: BTreeMap<String, i64>,
-    /// A denied request for any resource.
-    pub denial: Option<i64>,
+    /// By user: a denied request for any resource, or a failed login.
+    pub denials: BTreeMap<String, i64>,
+    /// The users of each of `topics`.
+    pub users: BTreeMap<String, BTreeSet<String>>,
 }
+
+/// Stands for users that a broker cannot name. They may be anybody.
+pub const ANY_USER: &str = "";
 
 impl LastRequests {
     /// Describes the clients that move no records. `waited` is the number of seconds since the deletion was noticed.
@@ -41,10 +46,16 @@ impl LastRequests {
     pub fn silent_clients(&self, topic: &str, waited: i64) -> Option<&'static str> {
         let unused = *self.topics.get(topic)?;
         let is_since_deletion = |seconds: i64| seconds <= waited + NOTICE_SECONDS_MAX;
+        let is_user = |name: &String| {
+            name == ANY_USER
+                || self.users.get(topic).is_none_or(|all| all.contains(name) || all.contains(ANY_USER))
+        };
+        let is_locked_out =
+            self.denials.iter().any(|(name, seconds)| is_since_deletion(*seconds) && is_user(name));
 
         if unused <= SAMPLE_LEAD_SECONDS {
             Some("clients that wait for records or are denied access")
-        } else if is_since_deletion(unused) && self.denial.is_some_and(is_since_deletion) {
+        } else if is_since_deletion(unused) && is_locked_out {
             Some("clients that may have stopped only because they were denied access")
         } else {
             None

@@ -4,7 +4,7 @@ use crate::error::Error;
 use futures::future::join_all;
 use klamm_advice::Counters;
 use klamm_client::{ClientError, if_supported};
-use klamm_plan::topic::{Counts, LastRequests, TrafficSample};
+use klamm_plan::topic::{ANY_USER, Counts, LastRequests, TrafficSample};
 use klamm_private::Traffic;
 use klamm_protocol::ErrorCode;
 use klamm_sdk::Cluster;
@@ -52,10 +52,20 @@ pub(super) async fn last_requests(client: &Cluster) -> Result<LastRequests, Erro
     let mut all = LastRequests::default();
     for broker in client.metadata(Some(&[])).await?.brokers {
         let answer = client.call(Some(broker.id), &Traffic).await?;
-        let Some(evidence) = if_supported(answer, "the traffic of a broker")? else { continue };
+        let Some(mut evidence) = if_supported(answer, "the traffic of a broker")? else { continue };
 
-        all.denial = all.denial.into_iter().chain(evidence.denied_millis.map(seconds)).min();
+        if evidence.denied_users.is_empty() {
+            evidence.denied_users.extend(evidence.denied_millis.map(|millis| (ANY_USER.to_owned(), millis)));
+        }
+        for (user, millis) in evidence.denied_users {
+            let least = all.denials.entry(user).or_insert(i64::MAX);
+            *least = seconds(millis).min(*least);
+        }
+
         for (topic, millis) in evidence.unused_millis {
+            let users = evidence.topic_users.remove(&topic).unwrap_or_else(|| vec![ANY_USER.to_owned()]);
+            all.users.entry(topic.clone()).or_default().extend(users);
+
             let least = all.topics.entry(topic).or_insert(i64::MAX);
             *least = seconds(millis).min(*least);
         }

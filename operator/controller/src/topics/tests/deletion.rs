@@ -80,16 +80,22 @@ async fn clients_that_move_no_records_keep_the_topic_even_after_a_restart_of_the
     // The seconds since the last request for the topic and since the last denial, 160 s after the deletion.
     for (case, unused, denial, expected) in [
         ("a reader waits, or a producer is denied", 5, None, true),
-        ("the clients have crashed at a denial", 160, Some(158), true),
+        ("the clients have crashed at a denial", 160, Some(("shop", 158)), true),
+        ("they fail to log in as a deleted user", 160, Some(("", 1)), true),
+        ("another tenant was denied", 160, Some(("billing", 1)), false),
         ("the application was removed with the Topic", 160, None, false),
-        ("the denial is old", 160, Some(3000), false),
-        ("the denied clients use other topics", 3000, Some(1), false),
+        ("the denial is old", 160, Some(("shop", 3000)), false),
+        ("the denied clients use other topics", 3000, Some(("shop", 1)), false),
     ] {
         let mut f = Fixture::new().await;
         f.delete("events");
         f.run(100).await;
         f.restart("klamm-system");
-        f.kafka().last_requests = LastRequests { topics: [("events".into(), unused)].into(), denial };
+        f.kafka().last_requests = LastRequests {
+            topics: [("events".into(), unused)].into(),
+            denials: denial.into_iter().map(|(user, seconds)| (user.into(), seconds)).collect(),
+            users: [("events".into(), ["shop".into()].into())].into(),
+        };
         f.run(70).await;
 
         assert_eq!(f.kafka().topics.contains_key("events"), expected, "{case}");
