@@ -181,9 +181,10 @@ def test_no_field_or_setting_is_dropped_in_silence(tmp_path, cluster):
     assert "rest.port: is unknown" in worker.output()
     assert worker.call("GET", "/admin/loggers")[0] == 404
 
-    config = sink(tmp_path / "out.txt", **{"errors.tolerence": "all", "consumer.override.client.rack": "a"})
+    lacking = "consumer.override.partition.assignment.strategy"
+    config = sink(tmp_path / "out.txt", **{"errors.tolerence": "all", lacking: "com.example.Mine"})
     warnings = worker.call("PUT", "/connector-plugins/FileStreamSink/config/validate", config)[1]["warnings"]
-    assert [line.split(":")[0] for line in warnings] == ["errors.tolerence", "consumer.override.client.rack"]
+    assert [line.split(":")[0] for line in warnings] == ["errors.tolerence", lacking]
     status, body = worker.call("POST", "/connectors", {"name": "out", "config": config, "initialState": "STOPPED"})
     assert status == 400 and "initialState" in body["message"]
     assert worker.call("POST", "/connectors", {"name": "out", "config": config, "initial_state": "STOPPED"})[0] == 201

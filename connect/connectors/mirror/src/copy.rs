@@ -98,6 +98,7 @@ impl Task {
             read_committed: has("isolation.level", "read_committed"),
             partition_bytes: 1 << 20,
             rewind_past_end: true,
+            rack: client.get("client.rack").map_or("", |rack| rack.trim()).into(),
             ..ReaderSettings::default()
         };
         let (mut reader, mut routes, mut new) = (Reader::new(&source, reading), BTreeMap::new(), Vec::new());

@@ -60,6 +60,7 @@ const HEARTBEAT_INTERVAL: Setting<Duration> =
 const FETCH_BYTES: Setting<i32> = Key::new("fetch.max.bytes", POSITIVE, "4194304", "Of a response.").typed();
 const PARTITION_BYTES: Setting<i32> =
     Key::new("max.partition.fetch.bytes", POSITIVE, "1048576", "Of a partition in it.").typed();
+const RACK: Key = Key::optional("client.rack", Type::String, "A sink reads from the replicas in this rack.");
 const EXCLUDES_INTERNAL: Setting<bool> =
     Key::new("exclude.internal.topics", Type::Boolean, "true", "From topics.regex.").typed();
 
@@ -78,6 +79,7 @@ pub(super) const KEYS: &[Key] = &[
     HEARTBEAT_INTERVAL.key,
     FETCH_BYTES.key,
     PARTITION_BYTES.key,
+    RACK,
 ];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -125,6 +127,8 @@ pub struct ConsumerSettings {
     pub heartbeat_interval: Duration,
     pub fetch_bytes: i32,
     pub partition_bytes: i32,
+    /// Empty without one.
+    pub rack: String,
 }
 
 impl ConsumerSettings {
@@ -140,6 +144,7 @@ impl ConsumerSettings {
             heartbeat_interval: client.read(&HEARTBEAT_INTERVAL),
             fetch_bytes: client.read(&FETCH_BYTES),
             partition_bytes: client.read(&PARTITION_BYTES),
+            rack: client.text(&RACK).to_owned(),
         }
     }
 }

@@ -32,7 +32,6 @@ const HARMLESS_IN_CLIENTS: &str = "acks enable.idempotence retries delivery.time
 const LACKING: &[(&str, &str)] = &[
     ("access.control. response.http.headers.config", "the REST API adds no headers"),
     ("metric.reporters", "the metrics are at /metrics"),
-    ("client.rack", "sinks read from the leaders"),
     ("partition.assignment.strategy", "each topic is divided into ranges"),
     ("allow.auto.create.topics", "a sink waits for its topics"),
     ("partitioner.ignore.keys", "the key chooses the partition"),

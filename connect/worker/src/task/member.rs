@@ -105,6 +105,7 @@ impl Member {
                 || settings.isolation == Some(Isolation::Committed),
             fetch_bytes: settings.fetch_bytes,
             partition_bytes: settings.partition_bytes,
+            rack: settings.rack.as_str().into(),
             ..ReaderSettings::default()
         };
         let watch = AbortWatch::new(&context.remarks, "consumer.override.isolation.level");
