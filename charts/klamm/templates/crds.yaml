@@ -2602,6 +2602,36 @@ spec:
                     type: string
                 type: object
                 x-kubernetes-map-type: atomic
+              replicationBucket:
+                description: |-
+                  Bucket through which topics with `klamm.replication.transport: bucket` reach followers in other zones
+                  (preview). It never has the only copy of a record. A change restarts the brokers.
+                nullable: true
+                properties:
+                  secretRef:
+                    description: |-
+                      Secret with object storage environment variables, such as AWS_ACCESS_KEY_ID and AWS_ENDPOINT_URL. Default: the
+                      environment and the identity of the pods.
+                    nullable: true
+                    properties:
+                      name:
+                        description: Name of the Secret.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                    required:
+                    - name
+                    type: object
+                  url:
+                    description: |-
+                      Address with an optional prefix, such as s3://acme-transit/orders. The bucket must be in the region of the
+                      brokers, and without versioning.
+                    maxLength: 1024
+                    minLength: 1
+                    type: string
+                required:
+                - url
+                type: object
               restoreFrom:
                 description: |-
                   Bucket of another Cluster, whose backup a new Cluster starts with. Nothing is written there. Keep the field

@@ -23,6 +23,20 @@ pub struct Bucket {
     pub history: Option<String>,
 }
 
+/// A location in object storage through which records pass.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct ReplicationBucket {
+    /// Address with an optional prefix, such as s3://acme-transit/orders. The bucket must be in the region of the
+    /// brokers, and without versioning.
+    #[schemars(length(min = 1, max = 1024))]
+    pub url: String,
+    /// Secret with object storage environment variables, such as AWS_ACCESS_KEY_ID and AWS_ENDPOINT_URL. Default: the
+    /// environment and the identity of the pods.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub secret_ref: Option<SecretRef>,
+}
+
 /// A backup, and a moment in it.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]

@@ -148,6 +148,10 @@ pub struct ClusterSpec {
     /// until the condition Restoring is False, which needs `bucket`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub restore_from: Option<crate::RestoreSource>,
+    /// Bucket through which topics with `klamm.replication.transport: bucket` reach followers in other zones
+    /// (preview). It never has the only copy of a record. A change restarts the brokers.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub replication_bucket: Option<crate::ReplicationBucket>,
     /// Cluster that a new Cluster copies with identical offsets, for disaster recovery or a migration. Afterwards only
     /// `klamm standby` changes the role, whatever this field says. A change restarts the brokers.
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -72,6 +72,12 @@ impl Options {
 pub fn select(options: &Options, manifest: &mut Manifest, data: &Path) -> anyhow::Result<()> {
     let path = data.join(manifest.cluster.metadata.name.as_deref().unwrap_or_default());
     let (spec, notes) = (&mut manifest.cluster.spec, &mut manifest.notes);
+    if spec.replication_bucket.take().is_some() {
+        notes.insert(
+            "spec.replicationBucket has no effect here, because all brokers are in one zone".to_owned(),
+        );
+    }
+
     let mut wanted = |option: &Option<String>, url: String, needs_secret: bool, name: &str, flag: &str| {
         // Such a file describes a real cluster, and this one must not write into its tables.
         if needs_secret && option.is_none() {

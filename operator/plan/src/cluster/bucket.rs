@@ -1,12 +1,13 @@
-//! `spec.bucket` and `spec.restoreFrom`: their checks, the brokers' settings and the volumes with the keys.
+//! `spec.bucket`, `spec.restoreFrom` and `spec.replicationBucket`: their checks, the brokers' settings and the volumes
+//! with the keys.
 
 use super::{Accepted, DATA_FOLDER, backup};
 use crate::{Reason, Refusal};
-use klamm_operator_api::{Cluster, ClusterSpec};
+use klamm_operator_api::{Cluster, ClusterSpec, SecretRef};
 use serde_json::{Value, json};
 use std::{collections::BTreeMap, path::Path};
 
-/// One of the two fields.
+/// One of these fields.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct BucketField {
     pub(crate) name: &'static str,
@@ -16,10 +17,22 @@ pub(crate) struct BucketField {
 
 pub(crate) const BUCKET: BucketField = BucketField { name: "spec.bucket", word: "bucket" };
 pub(crate) const RESTORE: BucketField = BucketField { name: "spec.restoreFrom", word: "restore" };
+pub(crate) const REPLICATION: BucketField =
+    BucketField { name: "spec.replicationBucket", word: "replication-bucket" };
+
+pub(crate) const ALL: [BucketField; 3] = [BUCKET, RESTORE, REPLICATION];
 
 impl BucketField {
+    fn value(self, spec: &ClusterSpec) -> Option<(&String, &Option<SecretRef>)> {
+        match self {
+            BUCKET => spec.bucket.as_ref().map(|one| (&one.url, &one.secret_ref)),
+            RESTORE => spec.restore_from.as_ref().map(|one| (&one.url, &one.secret_ref)),
+            _ => spec.replication_bucket.as_ref().map(|one| (&one.url, &one.secret_ref)),
+        }
+    }
+
     pub(crate) fn url(self, spec: &ClusterSpec) -> Option<&str> {
-        Some(if self == BUCKET { &spec.bucket.as_ref()?.url } else { &spec.restore_from.as_ref()?.url })
+        Some(self.value(spec)?.0)
     }
 
     /// The URL in a form that can be compared.
@@ -28,12 +41,7 @@ impl BucketField {
     }
 
     pub(crate) fn secret(self, spec: &ClusterSpec) -> Option<&String> {
-        let secret = if self == BUCKET {
-            &spec.bucket.as_ref()?.secret_ref
-        } else {
-            &spec.restore_from.as_ref()?.secret_ref
-        };
-        Some(&secret.as_ref()?.name)
+        Some(&self.value(spec)?.1.as_ref()?.name)
     }
 
     /// The folder in which pods have the Secret.
@@ -116,8 +124,19 @@ pub(super) fn check(
     spec: &ClusterSpec,
     accepted: Option<&Accepted>,
 ) -> Result<(), Refusal> {
-    BUCKET.check(spec)?;
-    RESTORE.check(spec)?;
+    ALL.into_iter().try_for_each(|field| field.check(spec))?;
+    let transit = REPLICATION.place(spec);
+    if let Some(other) =
+        [BUCKET, RESTORE].into_iter().find(|one| transit.is_some() && one.place(spec) == transit)
+    {
+        let message = format!(
+            "spec.replicationBucket.url must differ from {}.url; choose a bucket without versioning, in the region of \
+             the brokers",
+            other.name
+        );
+        return Err(Refusal::new(Reason::InvalidSpec, message));
+    }
+
     let source = RESTORE.place(spec);
     if source.is_some() && source == BUCKET.place(spec) {
         let message = "spec.bucket.url must differ from spec.restoreFrom.url, because a restore never writes to its \
@@ -145,18 +164,23 @@ pub(super) fn check(
 }
 
 pub(super) fn add_settings(config: &mut BTreeMap<String, String>, spec: &ClusterSpec) -> Result<(), Refusal> {
-    for field in [BUCKET, RESTORE] {
+    for field in ALL {
         let url = field.url(spec).map(|url| url.trim().to_owned());
-        let own = match field == BUCKET {
-            true => {
-                ("klamm.backup.history.ms".to_owned(), history_millis(spec)?.map(|millis| millis.to_string()))
-            }
-            false => {
-                ("klamm.restore.time".to_owned(), restore_millis(spec)?.map(|millis| format!("@{millis}")))
-            }
+        let own = match field {
+            BUCKET => Some((
+                "klamm.backup.history.ms".to_owned(),
+                history_millis(spec)?.map(|millis| millis.to_string()),
+            )),
+            RESTORE => Some((
+                "klamm.restore.time".to_owned(),
+                restore_millis(spec)?.map(|millis| format!("@{millis}")),
+            )),
+            _ => None,
         };
-        let key = |setting| format!("klamm.{}.{setting}", field.word);
-        for (key, value) in [(key("url"), url), (key("credentials.dir"), field.folder(spec)), own] {
+        let key = |setting| format!("klamm.{}.{setting}", field.word.replace('-', "."));
+        for (key, value) in
+            [(key("url"), url), (key("credentials.dir"), field.folder(spec))].into_iter().chain(own)
+        {
             if config.contains_key(&key) {
                 let message = format!("spec.config: the operator sets {key}; use {} instead", field.name);
                 return Err(Refusal::new(Reason::InvalidConfig, message));

@@ -114,8 +114,8 @@ pub(crate) use adoption::STATIC_VOTERS;
 pub(crate) use broker_config::BOOTSTRAP_SERVERS;
 pub(crate) use eviction::has_controller_budget;
 pub(crate) use status::was_ready;
-pub(crate) use validated::merge;
 use validated::{Served, pools_or_default, same_size, serve, size_bytes};
+pub(crate) use validated::{ZONE, merge};
 pub(crate) use volumes::is_replacing_stateful_set;
 pub(crate) use voters::has_spare_voter;
 

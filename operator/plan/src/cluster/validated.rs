@@ -27,6 +27,7 @@ mod size;
 mod storage;
 mod template;
 
+pub(crate) use limits::ZONE;
 pub(super) use limits::pools_or_default;
 pub use listeners::ValidatedListener;
 pub(super) use node_ids::ids as broker_ids;

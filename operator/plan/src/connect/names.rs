@@ -19,6 +19,8 @@ pub(super) const USER_FOLDER: &str = "/run/klamm/user";
 pub(super) const PLUGINS_FOLDER: &str = "/plugins";
 /// Variable with the IP address of a native worker's pod.
 pub(super) const POD_IP: &str = "KLAMM_POD_IP";
+/// Variable with the pod's zone. It is empty if the node has none.
+pub(super) const POD_RACK: &str = "KLAMM_RACK";
 
 /// Follows the name of the Cluster in the names of a tenant's pool.
 pub(super) const TENANT_SUFFIX: &str = "-worker";

@@ -92,8 +92,28 @@ pub(super) fn username(pool: &ValidatedPool<'_>, observed: &Observed) -> Option<
 
 /// Returns the ConfigMap and the StatefulSet. A worker reads its settings and credentials once, so a change of them replaces the pods.
 pub(super) fn workers(pool: &ValidatedPool<'_>, observed: &Observed, client: &Settings) -> [Resource; 2] {
+    let without_rack = workers_with(pool, observed, client, false);
+
+    // Running workers get their zone with their next restart. A custom image may lack the provider for variables.
+    let running =
+        observed.object(Kind::StatefulSet, &pool.name()).map(|set| &set.content["spec"]["template"]);
+    let wanted = &without_rack[1].manifest["spec"]["template"];
+    let stays = running.is_some_and(|running| pod_template::is_running_without_rack(running, wanted));
+    if stays || pool.kind == WorkerKind::Java && pool.image.is_some() {
+        return without_rack;
+    }
+
+    workers_with(pool, observed, client, true)
+}
+
+fn workers_with(
+    pool: &ValidatedPool<'_>,
+    observed: &Observed,
+    client: &Settings,
+    has_rack: bool,
+) -> [Resource; 2] {
     let name = pool.name();
-    let worker = settings::properties(&settings::worker(pool, observed, client));
+    let worker = settings::properties(&settings::worker(pool, observed, client, has_rack));
     let credentials = pool
         .credentials
         .map(|_| secrets::salted_hash(&observed.secrets, &pool.names.user(), secrets::CLIENT_FILE));
@@ -111,7 +131,7 @@ pub(super) fn workers(pool: &ValidatedPool<'_>, observed: &Observed, client: &Se
         "podManagementPolicy": "Parallel",
         "minReadySeconds": SETTLE_SECONDS,
         "selector": { "matchLabels": pool.names.selector(pool.kind) },
-        "template": pod_template::build(pool, observed, &config_hash),
+        "template": pod_template::build(pool, observed, &config_hash, has_rack),
     });
     [
         object(pool, observed, Kind::ConfigMap, name.clone(), json!({ "data": files })),

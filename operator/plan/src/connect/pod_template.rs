@@ -2,12 +2,12 @@
 
 use super::{
     Observed,
-    names::{METRICS_PORT, PLUGINS_FOLDER, POD_IP, REST_PORT, SECRETS_FOLDER, USER_FOLDER},
+    names::{METRICS_PORT, PLUGINS_FOLDER, POD_IP, POD_RACK, REST_PORT, SECRETS_FOLDER, USER_FOLDER},
     validated::ValidatedPool,
 };
 use crate::{
     cluster::{
-        CONFIG_FOLDER,
+        CONFIG_FOLDER, ZONE,
         bucket::{BUCKET, RESTORE},
         merge,
     },
@@ -19,7 +19,12 @@ use serde_json::{Value, json};
 /// User id in the workers' image.
 const USER: i64 = 65532;
 
-pub(super) fn build(pool: &ValidatedPool<'_>, observed: &Observed, config_hash: &str) -> Value {
+pub(super) fn build(
+    pool: &ValidatedPool<'_>,
+    observed: &Observed,
+    config_hash: &str,
+    has_rack: bool,
+) -> Value {
     let (volumes, defaults) = (Volumes::of(pool), &observed.defaults);
     let mut template = json!({
         "metadata": { "labels": pool.names.labels(pool.kind), "annotations": { CONFIG_ANNOTATION: config_hash } },
@@ -48,11 +53,35 @@ pub(super) fn build(pool: &ValidatedPool<'_>, observed: &Observed, config_hash: 
         BUCKET.mount(&observed.cluster.spec, &mut template);
         RESTORE.mount(&observed.cluster.spec, &mut template);
     }
+    if has_rack {
+        let label = observed.cluster.spec.rack_key.as_deref().unwrap_or(ZONE);
+        let source = json!({ "fieldRef": { "fieldPath": format!("metadata.labels['{label}']") } });
+        let variables = &mut template["spec"]["containers"][0]["env"];
+        let own = variables.as_array().cloned().unwrap_or_default();
+        *variables = own.into_iter().chain([json!({ "name": POD_RACK, "valueFrom": source })]).collect();
+    }
     if observed.tenant.is_some() {
         template["spec"]["serviceAccountName"] = json!(pool.name());
     }
     merge(&mut template, &pool.template, defaults.assigned_ids);
     template
+}
+
+/// Returns true if the running workers lack their zone, and `wanted`, which lacks it too, would not replace them.
+pub(super) fn is_running_without_rack(running: &Value, wanted: &Value) -> bool {
+    let mut variables = running["spec"]["containers"][0]["env"].as_array().into_iter().flatten();
+    !variables.any(|variable| variable["name"] == POD_RACK) && has_all_of(running, wanted)
+}
+
+/// Kubernetes adds defaults, also within the elements of lists, and drops some empty values.
+fn has_all_of(actual: &Value, wanted: &Value) -> bool {
+    match wanted {
+        Value::Object(fields) => fields.iter().all(|(name, value)| has_all_of(&actual[name], value)),
+        Value::Array(elements) => {
+            elements.iter().enumerate().all(|(index, value)| has_all_of(&actual[index], value))
+        }
+        _ => actual == wanted || actual.is_null() && (*wanted == json!("") || *wanted == json!(false)),
+    }
 }
 
 fn container(pool: &ValidatedPool<'_>, registry: &str, mounts: &[Value]) -> Value {

@@ -2,7 +2,7 @@
 
 use super::{
     Observed, Secrets, Settings,
-    names::{METRICS_PORT, PLUGINS_FOLDER, POD_IP, REST_PORT, SECRETS_FOLDER, USER_FOLDER},
+    names::{METRICS_PORT, PLUGINS_FOLDER, POD_IP, POD_RACK, REST_PORT, SECRETS_FOLDER, USER_FOLDER},
     secrets::{self, CLIENT_FILE},
     status::Phase,
     validated::ValidatedPool,
@@ -92,7 +92,12 @@ pub(crate) fn of_user(
         .collect())
 }
 
-pub(super) fn worker(pool: &ValidatedPool<'_>, observed: &Observed, client: &Settings) -> Settings {
+pub(super) fn worker(
+    pool: &ValidatedPool<'_>,
+    observed: &Observed,
+    client: &Settings,
+    has_rack: bool,
+) -> Settings {
     let mut settings: Settings = DEFAULTS.map(|(key, value)| (key.to_owned(), value.to_owned())).into();
     settings.extend(pool.config.clone());
     let [configs, offsets, status] = pool.names.topics(pool.kind).map(|topic| observed.kafka_name(&topic));
@@ -104,9 +109,18 @@ pub(super) fn worker(pool: &ValidatedPool<'_>, observed: &Observed, client: &Set
         ("listeners", format!("http://:{REST_PORT}")),
     ];
     settings.extend(own.map(|(key, value)| (key.to_owned(), value)));
+    let variables = [(pool.kind == WorkerKind::Native).then_some(POD_IP), has_rack.then_some(POD_RACK)];
+    let pattern = Vec::from_iter(variables.into_iter().flatten()).join("|");
+    if !pattern.is_empty() {
+        add_provider(&mut settings, "klammpod", "EnvVarConfigProvider", ("allowlist.pattern", &pattern));
+    }
+    if has_rack {
+        settings
+            .entry("consumer.client.rack".to_owned())
+            .or_insert_with(|| format!("${{klammpod:{POD_RACK}}}"));
+    }
     if pool.kind == WorkerKind::Native {
         // The operator finds the pod of a task by the address in its worker's id.
-        add_provider(&mut settings, "klammpod", "EnvVarConfigProvider", ("allowlist.pattern", POD_IP));
         settings.insert("rest.advertised.host.name".to_owned(), format!("${{klammpod:{POD_IP}}}"));
         settings.insert("klamm.metrics.listener".to_owned(), format!(":{METRICS_PORT}"));
     } else if pool.spec.plugins.as_ref().is_some_and(|plugins| !plugins.is_empty()) {

@@ -73,6 +73,7 @@ impl Tenant {
             connect,
             authorization: spec.authorization.clone(),
             network_policy: spec.network_policy.clone(),
+            rack_key: spec.rack_key.clone(),
             restore_from: spec.restore_from.as_ref().map(|_| RestoreSource::default()),
             standby: spec.standby.as_ref().map(|_| Standby::default()),
             ..ClusterSpec::default()

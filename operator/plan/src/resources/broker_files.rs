@@ -24,6 +24,11 @@ const BYTES_MAX: usize = 900_000;
 
 const ADVERTISED: &str = "advertised.listeners";
 
+/// Follower fetching. The hash of the settings does not cover this default, so a running broker gets it with its next
+/// restart, and is not restarted for it.
+const SELECTOR: (&str, &str) =
+    ("replica.selector.class", "org.apache.kafka.common.replica.RackAwareReplicaSelector");
+
 /// Returns what follows the broker's id in the name of its file, if this argument of the broker names the file.
 #[must_use]
 pub fn file_suffix(argument: &str) -> Option<&str> {
@@ -115,7 +120,13 @@ pub(crate) fn has_older_files(cluster: &ValidatedCluster, observed: &Observed) -
 pub(super) fn all(cluster: &ValidatedCluster, observed: &Observed) -> BTreeMap<String, String> {
     let mut files = BTreeMap::new();
     for pool in &cluster.pools {
-        let settings = |id: &BrokerId| (*id, BrokerAddresses::new(cluster, observed, pool, *id).settings());
+        let settings = |id: &BrokerId| {
+            let mut settings = BrokerAddresses::new(cluster, observed, pool, *id).settings();
+            if pool.roles.broker {
+                settings.entry(SELECTOR.0.to_owned()).or_insert_with(|| SELECTOR.1.to_owned());
+            }
+            (*id, settings)
+        };
         let current: BTreeMap<BrokerId, Settings> = pool.brokers.iter().map(settings).collect();
         let suffix = suffix(cluster, observed, pool);
         for older in older_suffixes(cluster, observed, pool, &suffix) {

@@ -76,8 +76,9 @@ fn plain(cluster: &ValidatedCluster, pool: &ValidatedPool) -> Value {
             "volumes": volumes(cluster, pool),
         },
     });
-    bucket::BUCKET.mount(&cluster.accepted.spec, &mut template);
-    bucket::RESTORE.mount(&cluster.accepted.spec, &mut template);
+    for field in bucket::ALL {
+        field.mount(&cluster.accepted.spec, &mut template);
+    }
     standby::mount(&cluster.accepted.spec, &mut template);
     merge(&mut template, &pool.template, cluster.assigned_ids);
     template

@@ -8,7 +8,7 @@ use crate::{
 use klamm_operator_api::{ClusterSpec, Pool, Role};
 
 /// Default for `spec.rackKey`.
-pub(super) const ZONE: &str = "topology.kubernetes.io/zone";
+pub(crate) const ZONE: &str = "topology.kubernetes.io/zone";
 
 /// Checks the name with the same rule as the CRD, for `klamm up` and for objects that are older than that rule.
 pub(super) fn check_name(name: &str) -> Result<(), Refusal> {

@@ -82,6 +82,7 @@ const FIELDS: &[Field] = &[
     field("pools.*.template", Harm::Unless(|edit| content(edit.new) == content(edit.old)), Reach::Pod),
     field("rackKey", Harm::Never, Reach::Pod),
     field("registry", Harm::Unless(|edit| edit.new.is_null()), Reach::PodAndBeyond),
+    field("replicationBucket", Harm::Possible, Reach::Pod),
     field("restoreFrom", Harm::Possible, Reach::PodAndBeyond),
     field("rollout.pause", Harm::Never, Reach::Live),
     field("rollout.soak", Harm::Never, Reach::Live),
