@@ -1,8 +1,10 @@
 """An exactly-once application of Kafka Streams, which counts the values of `words` into `counts`."""
 
 import collections
+import itertools
 from pathlib import Path
 
+from confluent_kafka import Producer
 from harness import install
 from harness.processes import Process
 
@@ -12,6 +14,13 @@ def start_count(cluster, state=None):
     java = ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xmx256m", "-cp", f"{jars}/*"]
     arguments = [cluster.bootstrap, state or cluster.folder / "state", len(cluster.nodes)]
     return Process([*java, Path(__file__).with_name("Count.java"), *arguments], cluster.folder / "count.log").start()
+
+
+def write_words(cluster, stopped):
+    producer = Producer(cluster.client_settings() | {"enable.idempotence": True})
+    for number in itertools.takewhile(lambda _: not stopped.is_set(), itertools.count()):
+        producer.produce("words", f"word {number % 7}", partition=number % 3)
+        stopped.wait(0.01)
 
 
 def counts(cluster):

@@ -35,7 +35,7 @@ def installed(request):
     fixtures = {name for item in request.session.items for name in item.fixturenames}
     if "kind" in fixtures:
         install.conda("prometheus")
-    if "pair" in fixtures:
+    if fixtures & {"pair", "applications"}:
         install_programs()
 
 

@@ -16,6 +16,16 @@ def lines(settings: Mapping[str, object]) -> str:
     return "".join(f"{name}={value}".replace("\\", "\\\\").replace("\n", "\\n") + "\n" for name, value in text.items())
 
 
+def rack_of(node: int) -> str:
+    return f"zone-{node}"
+
+
+def in_own_rack(node: int) -> dict[str, object]:
+    """The settings for follower fetching."""
+    selector = "org.apache.kafka.common.replica.RackAwareReplicaSelector"
+    return {"broker.rack": rack_of(node), "replica.selector.class": selector}
+
+
 class Member(NamedTuple):
     """A node is a broker if it has a port for clients, and a voter if it has one for controllers."""
 

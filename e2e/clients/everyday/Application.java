@@ -46,14 +46,14 @@ public class Application {
             if (words[0].equals("send")) {
                 senders.get(words[1]).send(new ProducerRecord<>(words[2], Integer.valueOf(words[3]), null, words[4]));
             } else {
-                new Thread(() -> consume(bootstrap, words[2], words[3], words[4])).start();
+                new Thread(() -> consume(bootstrap, args[1], words[2], words[3], words[4])).start();
             }
         });
         System.exit(0);
     }
 
-    static void consume(String bootstrap, String topic, String group, String member) {
-        Map<String, Object> settings = Map.of("bootstrap.servers", bootstrap, "group.id", group);
+    static void consume(String bootstrap, String rack, String topic, String group, String member) {
+        Map<String, Object> settings = Map.of("bootstrap.servers", bootstrap, "group.id", group, "client.rack", rack);
         var consumer = new KafkaConsumer<>(settings, new StringDeserializer(), new StringDeserializer());
         consumer.subscribe(List.of(topic));
 

@@ -21,7 +21,7 @@ const describe = error => String(error).replaceAll('\n', ' ')
  * @param {string} member
  */
 async function consume(topic, groupId, member) {
-  const consumer = kafka.consumer({ groupId })
+  const consumer = kafka.consumer({ groupId, rackId: process.argv[3] })
   consumer.on(consumer.events.CRASH, ({ payload }) => console.log('error', member, describe(payload.error)))
 
   for (;;) {

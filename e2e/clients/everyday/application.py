@@ -27,7 +27,7 @@ def serve_callbacks(producer: Producer) -> None:
 
 
 def consume(topic: str, group: str, member: str) -> None:
-    consumer = Consumer(SETTINGS | {"group.id": group})
+    consumer = Consumer(SETTINGS | {"group.id": group, "client.rack": sys.argv[2]})
     consumer.subscribe([topic])
 
     while True:

@@ -17,6 +17,7 @@ import (
 
 var (
 	brokers = strings.Split(os.Args[1], ",")
+	rack    = os.Args[2]
 	ctx     = context.Background()
 )
 
@@ -95,7 +96,8 @@ func produceFranz(records <-chan record) {
 }
 
 func consumeFranz(m member) {
-	client := must(kgo.NewClient(kgo.SeedBrokers(brokers...), kgo.ConsumerGroup(m.group), kgo.ConsumeTopics(m.topic)))
+	client := must(kgo.NewClient(
+		kgo.SeedBrokers(brokers...), kgo.Rack(rack), kgo.ConsumerGroup(m.group), kgo.ConsumeTopics(m.topic)))
 	for {
 		fetches := client.PollFetches(ctx)
 		fetches.EachRecord(func(message *kgo.Record) { m.reportRead(message.Value) })
@@ -127,10 +129,13 @@ func produceSarama(records <-chan record) {
 }
 
 func consumeSarama(m member) {
-	group, err := sarama.NewConsumerGroup(brokers, m.group, sarama.NewConfig())
+	config := sarama.NewConfig()
+	config.RackID = rack
+
+	group, err := sarama.NewConsumerGroup(brokers, m.group, config)
 	for err != nil {
 		m.reportError(err)
-		group, err = sarama.NewConsumerGroup(brokers, m.group, sarama.NewConfig())
+		group, err = sarama.NewConsumerGroup(brokers, m.group, config)
 	}
 
 	for {
@@ -160,6 +165,7 @@ func produceKafkaGo(records <-chan record) {
 	}
 }
 
+// Its reader cannot fetch from followers.
 func consumeKafkaGo(m member) {
 	reader := kafka.NewReader(kafka.ReaderConfig{Brokers: brokers, GroupID: m.group, Topic: m.topic})
 	for {

@@ -1,6 +1,7 @@
 """Builds and drives the programs in e2e/clients/everyday: one process for each language, with all of its clients.
 
-A program takes the bootstrap servers as its argument, prints `ready`, and then follows the lines of its input:
+A program's arguments are the bootstrap servers and the rack of its consumers, which may be empty. It prints `ready`,
+and then follows the lines of its input:
 
     send CLIENT TOPIC PARTITION VALUE    prints `ack VALUE` or `failed VALUE TEXT`
     join CLIENT TOPIC GROUP MEMBER       starts a consumer, which prints `read MEMBER VALUE` and `error MEMBER TEXT`
@@ -98,11 +99,11 @@ class Applications:
         self.history = History()
         self.transcript = open(folder / "events.log", "w", buffering=1)
 
-    def start(self, bootstrap: str) -> None:
+    def start(self, bootstrap: str, rack: str = "") -> None:
         for program, command in install_programs().items():
             with open(self.folder / f"{program}.log", "w") as log:
                 self.children[program] = subprocess.Popen(
-                    ["setpriv", "--pdeathsig=KILL", *command, bootstrap],
+                    ["setpriv", "--pdeathsig=KILL", *command, bootstrap, rack],
                     stdin=subprocess.PIPE,
                     stdout=subprocess.PIPE,
                     stderr=log,

@@ -1,4 +1,4 @@
-"""Three brokers with default settings, and with combined or dedicated controllers."""
+"""Three brokers with default settings, and with combined or dedicated controllers, or with follower fetching."""
 
 import itertools
 import json
@@ -11,14 +11,14 @@ from typing import Any
 from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaException, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
 from harness import eventually, klamm
-from harness.nodes import Member, Node, kill_all, start_all
+from harness.nodes import Member, Node, in_own_rack, kill_all, lines, start_all
 
 from everyday.applications import JAVA_OPTIONS
 from everyday.history import PARTITIONS
 
 BROKERS = (1, 2, 3)
 # The controllers of each shape.
-SHAPES = {"combined": BROKERS, "dedicated": (4, 5, 6)}
+SHAPES = {"combined": BROKERS, "dedicated": (4, 5, 6), "zoned": BROKERS}
 
 OFFSETS = "__consumer_offsets"
 # Its 50 partitions have each order of the brokers, so the name of a group can choose the coordinator and its successor.
@@ -63,6 +63,7 @@ class DefaultCluster:
     def __init__(self, kind: str, shape: str, folder: Path, data: Path) -> None:
         self.kind = kind
         self.controllers = SHAPES[shape]
+        self.is_zoned = shape == "zoned"
         self.folder = folder
         self.data = data
         self.nodes: dict[int, Node] = {}
@@ -76,7 +77,8 @@ class DefaultCluster:
         ids = sorted({*BROKERS, *self.controllers})
         for node in ids:
             self.nodes[node] = Node(self.folder / f"node-{node}", node, self.kind, java_options=JAVA_OPTIONS)
-            self.nodes[node].configure([member(one) for one in ids], f"log.dirs={self.data / str(node)}")
+            settings = {"log.dirs": self.data / str(node)} | (in_own_rack(node) if self.is_zoned else {})
+            self.nodes[node].configure([member(one) for one in ids], lines(settings))
             self.nodes[node].format(env={"JDK_JAVA_OPTIONS": " ".join(JAVA_OPTIONS)})
 
         self.start(ids)

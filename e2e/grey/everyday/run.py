@@ -6,6 +6,7 @@ from dataclasses import replace
 from threading import Barrier
 
 from harness import eventually
+from harness.nodes import rack_of
 
 from everyday.applications import LIBRARIES, PRODUCERS, Applications
 from everyday.cluster import BROKERS, DefaultCluster, client_port, name_group, rotate
@@ -36,7 +37,10 @@ class Run:
 
     def warm_up(self) -> None:
         self.cluster.create_topics(self.topics.values(), [rotate(self.brokers, index) for index in PARTITIONS], {})
-        self.applications.start(",".join(f"127.0.0.1:{client_port(node)}" for node in self.brokers))
+
+        # With follower fetching, the consumers read all partitions from the first victim.
+        rack = rack_of(self.brokers[0]) if self.cluster.is_zoned else ""
+        self.applications.start(",".join(f"127.0.0.1:{client_port(node)}" for node in self.brokers), rack)
         self.applications.join("first", self.groups)
 
         def is_warm(history: History) -> bool:

@@ -388,7 +388,7 @@ pub const SUITES: &[Suite] = &[
         name: "bucket",
         about: "Tiered storage, backup and restore with SeaweedFS",
         part: "counterparts",
-        seconds: 350,
+        seconds: 650,
         directories: &["broker/", "common/", "cli/", "Cargo.lock", "e2e/bucket/", "e2e/harness/"],
         commands: &["cargo xtask bucket"],
         ..NIGHTLY
@@ -743,7 +743,7 @@ pub const SUITES: &[Suite] = &[
         about: "Six clients under pauses, packet loss and restarts, compared with Apache Kafka",
         part: "e2e",
         load: Load::Alone,
-        seconds: 1500,
+        seconds: 2200,
         directories: &["e2e/grey/", "e2e/clients/everyday/"],
         preparations: &[&BINARIES, &RELEASE_ARCHIVE],
         commands: &["cargo xtask grey --release --beside-kafka -k everyday"],
