@@ -23,6 +23,8 @@ pub const ANY_USER: &str = "";
 pub enum RackPath {
     Follower,
     FollowerThroughBucket,
+    /// It would accept the bucket, but the records are not worth an object.
+    FollowerWithTooFew,
     Consumer,
     /// It may be in any rack.
     ConsumerWithoutRack,
@@ -38,7 +40,7 @@ pub struct TopicCounters {
     pub bytes_out: AtomicU64,
     pub records_out: AtomicU64,
     /// The bytes of each [`RackPath`].
-    cross_rack: [AtomicU64; 4],
+    cross_rack: [AtomicU64; 5],
     /// Batches that are not new records of clients: markers, those of coordinators, duplicates and rejected ones.
     other_batches: AtomicU64,
     other_bytes: AtomicU64,

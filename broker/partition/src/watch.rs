@@ -75,6 +75,18 @@ impl Watch {
         .await
     }
 
+    /// Ends the wait without marking a partition.
+    pub fn wake(&self) {
+        let mut state = self.state();
+        state.is_ready = true;
+        let waker = state.waker.take();
+        drop(state); // the woken task takes the lock
+
+        if let Some(waker) = waker {
+            waker.wake();
+        }
+    }
+
     /// Takes the marked partitions. The caller must call [`Interest::unmark`] before it reads them.
     #[must_use]
     pub fn take_marked(&self) -> Vec<PartitionKey> {

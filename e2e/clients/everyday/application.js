@@ -21,7 +21,9 @@ const describe = error => String(error).replaceAll('\n', ' ')
  * @param {string} member
  */
 async function consume(topic, groupId, member) {
-  const consumer = kafka.consumer({ groupId, rackId: process.argv[3] })
+  // With a rack it has the settings of docs/guides/cross-zone.md.
+  const rackId = process.argv[3]
+  const consumer = kafka.consumer({ groupId, ...(rackId && { rackId, metadataMaxAge: 10000 }) })
   consumer.on(consumer.events.CRASH, ({ payload }) => console.log('error', member, describe(payload.error)))
 
   for (;;) {

@@ -96,8 +96,9 @@ func produceFranz(records <-chan record) {
 }
 
 func consumeFranz(m member) {
-	client := must(kgo.NewClient(
-		kgo.SeedBrokers(brokers...), kgo.Rack(rack), kgo.ConsumerGroup(m.group), kgo.ConsumeTopics(m.topic)))
+	// These are the settings of docs/guides/cross-zone.md. They do nothing without a rack.
+	client := must(kgo.NewClient(kgo.SeedBrokers(brokers...), kgo.ConsumerGroup(m.group), kgo.ConsumeTopics(m.topic),
+		kgo.Rack(rack), kgo.RecheckPreferredReplicaInterval(10*time.Second)))
 	for {
 		fetches := client.PollFetches(ctx)
 		fetches.EachRecord(func(message *kgo.Record) { m.reportRead(message.Value) })

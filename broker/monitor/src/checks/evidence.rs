@@ -149,6 +149,8 @@ fn vitals(broker: &dyn Host, report: &Report) -> Vitals {
         replicas_without_log: broker.shards().dirs().count_waiting_for_log() as u64,
         held_back_compactions: compaction.held_back_replicas(),
         replication_bucket: replication_bucket(broker, report),
+        lacks_replica_selector: is_set(broker, keys::BROKER_RACK)
+            && !is_set(broker, keys::REPLICA_SELECTOR_CLASS),
         request_memory_percent: percent(memory.saturating_sub(report.free_request_memory_bytes), memory),
         topics_with_ignored_flush_interval: ignored_flush_intervals(broker, image),
         file_forbids_periodic_flush: !allows_periodic_flush(broker.settings()),
@@ -163,9 +165,11 @@ fn vitals(broker: &dyn Host, report: &Report) -> Vitals {
     }
 }
 
+fn is_set(broker: &dyn Host, key: Key<Option<Str>>) -> bool {
+    broker.settings().read(key).is_some_and(|text| !text.trim().is_empty())
+}
+
 fn replication_bucket(broker: &dyn Host, report: &Report) -> ReplicationBucket {
-    let is_set =
-        |key: Key<Option<Str>>| broker.settings().read(key).is_some_and(|text| !text.trim().is_empty());
     let image = &report.image;
 
     let default =
@@ -178,8 +182,8 @@ fn replication_bucket(broker: &dyn Host, report: &Report) -> ReplicationBucket {
 
     ReplicationBucket {
         errors: report.transit_troubles.clone(),
-        lacks_url: is_wanted && !is_set(keys::KLAMM_REPLICATION_BUCKET_URL),
-        lacks_rack: is_wanted && !is_set(keys::BROKER_RACK),
+        lacks_url: is_wanted && !is_set(broker, keys::KLAMM_REPLICATION_BUCKET_URL),
+        lacks_rack: is_wanted && !is_set(broker, keys::BROKER_RACK),
     }
 }
 

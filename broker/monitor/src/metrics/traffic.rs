@@ -101,7 +101,9 @@ pub fn topic_traffic(outbox: &Outbox) -> BTreeMap<String, TopicTraffic> {
             bytes_out: one.bytes_out.load(Relaxed),
             records_out: one.records_out.load(Relaxed),
             cross_rack: CrossRackBytes {
-                follower: one.cross_rack_bytes(RackPath::Follower),
+                follower: one.cross_rack_bytes(RackPath::Follower)
+                    + one.cross_rack_bytes(RackPath::FollowerWithTooFew),
+                too_few_for_bucket: one.cross_rack_bytes(RackPath::FollowerWithTooFew),
                 bucket: one.cross_rack_bytes(RackPath::FollowerThroughBucket),
                 consumer: one.cross_rack_bytes(RackPath::Consumer),
                 consumer_without_rack: one.cross_rack_bytes(RackPath::ConsumerWithoutRack),

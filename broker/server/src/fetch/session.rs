@@ -196,7 +196,7 @@ impl FetchSessions {
         }
     }
 
-    /// Makes all partitions of all sessions due.
+    /// Makes all partitions of all sessions due, also for the requests that wait.
     pub fn read_all_again(&mut self) {
         self.sessions.values_mut().for_each(Session::make_all_due);
     }
@@ -343,6 +343,7 @@ impl Session {
 
     fn make_all_due(&mut self) {
         self.due.extend(self.partitions.iter().map(|(key, partition)| (partition.turn, key.clone())));
+        self.watch.wake();
     }
 
     fn forget(&mut self, key: &PartitionKey) {

@@ -4,6 +4,7 @@ use super::{TransitError, attempt, own_folder, record_failure};
 use crate::state::Broker;
 use futures::future::try_join_all;
 use klamm_monitor::metrics::TransitMethod;
+use klamm_partition::RackPath;
 use klamm_protocol::{FetchResponse, Records, fetch_response::ObjectReference};
 use klamm_replication::transit::TRANSFER_MAX;
 use klamm_settings::keys;
@@ -14,20 +15,23 @@ use klamm_world::When;
 const OBJECT_BYTES_MAX: usize = 4 << 20;
 
 /// Replaces the records by references, if that pays and works. Otherwise the response stays as it is. The records
-/// should be in the page cache, so that a slow disk does not count against the bucket.
-pub(crate) async fn move_records(broker: &Broker, response: &mut FetchResponse) -> bool {
+/// should be in the page cache, so that a slow disk does not count against the bucket. Returns the way they take.
+pub(crate) async fn move_records(broker: &Broker, response: &mut FetchResponse) -> RackPath {
     let chunks = chunks_of(response);
     let bytes = chunks_len(&chunks);
     let bytes_min = broker.node.settings.read(keys::KLAMM_REPLICATION_BUCKET_MIN_BYTES) as usize;
-    if bytes < bytes_min || !broker.transit.is_sending(broker.node.now()) {
-        return false;
+    if !broker.transit.is_sending(broker.node.now()) {
+        return RackPath::Follower;
+    }
+    if bytes < bytes_min {
+        return RackPath::FollowerWithTooFew;
     }
 
     let memory =
         u32::try_from(bytes).ok().and_then(|bytes| broker.transit.upload_memory.try_acquire_many(bytes).ok());
     let Some(_memory) = memory else {
         record_failure(broker, TransitMethod::Put, &TransitError::NoMemory);
-        return false;
+        return RackPath::Follower;
     };
 
     let references = tokio::select! {
@@ -35,7 +39,7 @@ pub(crate) async fn move_records(broker: &Broker, response: &mut FetchResponse) 
         () = broker.transit.hurried(broker.node.now()) => None,
         references = upload(broker, chunks) => references,
     };
-    let Some(references) = references else { return false };
+    let Some(references) = references else { return RackPath::Follower };
 
     for partition in response.responses.iter_mut().flat_map(|topic| &mut topic.partitions) {
         if let Some(records) = &mut partition.records {
@@ -44,7 +48,7 @@ pub(crate) async fn move_records(broker: &Broker, response: &mut FetchResponse) 
         }
     }
     response.objects = references;
-    true
+    RackPath::FollowerThroughBucket
 }
 
 fn chunks_of(response: &FetchResponse) -> Vec<Chunk> {

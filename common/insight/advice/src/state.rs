@@ -215,7 +215,6 @@ pub struct TopicSettings {
     pub expires: bool,
     pub is_excluded_from_backup: bool,
     pub is_tiered: bool,
-    pub replicates_through_bucket: bool,
     pub segment_bytes: u64,
 }
 

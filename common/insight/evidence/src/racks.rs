@@ -7,6 +7,8 @@ use serde::{Deserialize, Serialize};
 #[serde(default)]
 pub struct CrossRackBytes {
     pub follower: u64,
+    /// The part of `follower` that is meant for the bucket, but has come in responses too small for it.
+    pub too_few_for_bucket: u64,
     /// A follower, through the replication bucket.
     pub bucket: u64,
     pub consumer: u64,

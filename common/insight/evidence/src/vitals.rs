@@ -36,6 +36,9 @@ pub struct Vitals {
     pub file_forbids_periodic_flush: bool,
     #[serde(skip_serializing_if = "crate::is_default")]
     pub replication_bucket: crate::ReplicationBucket,
+    /// The broker has a rack, but sends no consumer to a follower.
+    #[serde(skip_serializing_if = "crate::is_default")]
+    pub lacks_replica_selector: bool,
     pub request_memory_percent: u64,
     /// `None` if they have not responded.
     pub coordinators: Option<Coordinators>,

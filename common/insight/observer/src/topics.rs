@@ -7,7 +7,7 @@ use klamm_client::ClientError;
 use klamm_sdk::{Cluster, ConfigEntry};
 use std::{collections::BTreeMap, time::Duration};
 
-const KEYS: [&str; 9] = [
+const KEYS: [&str; 8] = [
     "klamm.backup.exclude",
     "min.insync.replicas",
     "unclean.leader.election.enable",
@@ -16,7 +16,6 @@ const KEYS: [&str; 9] = [
     "retention.bytes",
     "remote.storage.enable",
     "segment.bytes",
-    "klamm.replication.transport",
 ];
 
 /// Without a controller nobody lists the reassignments. A brief look reads only the settings of topics that lack a
@@ -79,8 +78,7 @@ pub async fn observe(
 
 fn settings(entries: &[ConfigEntry]) -> Option<TopicSettings> {
     let value = |key: &str| entries.iter().find(|entry| entry.name == key)?.value.as_deref().map(str::trim);
-    let [excluded, min_isr, unclean, policy, millis, bytes, tiered, segment_bytes, transport] =
-        KEYS.map(value);
+    let [excluded, min_isr, unclean, policy, millis, bytes, tiered, segment_bytes] = KEYS.map(value);
     let has_policy = |name: &str| policy.is_some_and(|list| list.split(',').any(|one| one.trim() == name));
     let is_limited = [millis, bytes].iter().any(|limit| !limit.is_some_and(|limit| limit.starts_with('-')));
     Some(TopicSettings {
@@ -89,7 +87,6 @@ fn settings(entries: &[ConfigEntry]) -> Option<TopicSettings> {
         compacts: has_policy("compact"),
         expires: is_limited && has_policy("delete"),
         is_tiered: tiered.is_some_and(|value| value.eq_ignore_ascii_case("true")),
-        replicates_through_bucket: transport == Some("bucket"),
         segment_bytes: segment_bytes.and_then(|value| value.parse().ok()).unwrap_or(0),
         is_excluded_from_backup: excluded.is_some_and(|value| value.eq_ignore_ascii_case("true")),
     })

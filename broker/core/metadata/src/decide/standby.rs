@@ -21,11 +21,12 @@ const RESERVED_IDS_UNTIL: i64 = 1 << 52;
 const RESERVED_IDS_STEP: i64 = 1 << 32;
 
 /// The settings of a topic that depend on the brokers of its own cluster.
-const LOCAL_SETTINGS: [&str; 4] = [
+const LOCAL_SETTINGS: [&str; 5] = [
     MIN_IN_SYNC,
     "leader.replication.throttled.replicas",
     "follower.replication.throttled.replicas",
     klamm_settings::SKIP_DAMAGED,
+    klamm_settings::TRANSPORT,
 ];
 
 /// Implements [`Value`] for an enum without fields. The words are the stored format.

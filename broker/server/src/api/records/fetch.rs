@@ -3,7 +3,7 @@
 use super::{
     archived::add_archived,
     empty_batches::omit_empty_batches,
-    fetch_racks::{CrossRackRecords, held_until, wait_while_held},
+    fetch_racks::{CrossRackRecords, held_until, wait_while_held, way_back},
     fetch_records::load_records,
 };
 use crate::{
@@ -99,7 +99,14 @@ pub async fn handle(call: Arc<Call>, request: FetchRequest) -> FetchResponse {
         if incremental && !is_reported {
             continue;
         }
-        let data = partition_data(&call, &key, outcome, aborted);
+        let mut data = partition_data(&call, &key, outcome, aborted);
+        if data.error_code == ErrorCode::NotLeaderOrFollower.code()
+            && let Some(leader) = way_back(&call, &request, &key)
+        {
+            data.error_code = ErrorCode::None.code();
+            data.current_leader = LeaderIdAndEpoch::default();
+            data.preferred_read_replica = leader.0;
+        }
         names_leader |= data.current_leader.leader_id >= 0;
         let topic = PartitionKey { partition: PartitionIndex(-1), ..key.clone() };
         let next = order.len();

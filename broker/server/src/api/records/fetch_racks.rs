@@ -1,11 +1,11 @@
-//! The parts of a fetch that concern other racks: the pace of a follower that fetches through the bucket, and the
-//! count of the bytes that leave this broker's rack.
+//! The parts of a fetch that concern other racks: the pace of a follower that fetches through the bucket, a
+//! consumer's way back from a follower, and the count of the bytes that leave this broker's rack.
 
 use crate::{api::call::Call, transit};
 use klamm_evidence::ClientActivity;
-use klamm_partition::{FetchClient, RackPath, ReadResult, TopicCounters, Watch};
+use klamm_partition::{FetchClient, PartitionKey, RackPath, ReadResult, TopicCounters, Watch};
 use klamm_protocol::{FetchRequest, FetchResponse};
-use klamm_types::Mono;
+use klamm_types::{BrokerId, Mono};
 use std::{sync::Arc, time::Duration};
 
 /// Each append wakes a fetch, also while it may take no records. This limits the reads that find nothing to send.
@@ -34,6 +34,17 @@ pub(super) async fn wait_while_held(call: &Call, watch: &Watch, until: Mono) {
         () = call.broker.transit.hurried(call.broker.node.now()) => {}
         _ = world.deadline(until, changed) => {}
     }
+}
+
+/// Returns the leader to which a follower that cannot serve a consumer sends it. After an error, franz-go and
+/// KafkaJS would stay with the follower for minutes.
+pub(super) fn way_back(call: &Call, request: &FetchRequest, key: &PartitionKey) -> Option<BrokerId> {
+    if request.rack_id.is_empty() || !call.broker.fetches.rack_aware {
+        return None;
+    }
+
+    let (leader, _) = call.broker.metadata.leader_of(key.id.0, &key.name, key.partition)?;
+    (leader != call.broker.node.id).then_some(leader)
 }
 
 /// The records of a response that leave this broker's rack, or may.
@@ -74,9 +85,8 @@ impl CrossRackRecords {
             return;
         }
 
-        let is_accepted = self.path == RackPath::Follower && request.record_delay_ms >= 0;
-        if is_accepted && Box::pin(transit::upload::move_records(&call.broker, response)).await {
-            self.path = RackPath::FollowerThroughBucket;
+        if self.path == RackPath::Follower && request.record_delay_ms >= 0 {
+            self.path = Box::pin(transit::upload::move_records(&call.broker, response)).await;
         }
 
         let mut total = 0;
@@ -92,7 +102,7 @@ impl CrossRackRecords {
             RackPath::ConsumerWithoutRack => {
                 ClientActivity { bytes_without_rack: total, ..ClientActivity::default() }
             }
-            RackPath::Follower | RackPath::FollowerThroughBucket => return,
+            RackPath::Follower | RackPath::FollowerThroughBucket | RackPath::FollowerWithTooFew => return,
         };
         let readers = &call.broker.node.metrics.readers;
         readers.record(call.broker.node.now(), call.client.principal.name(), &call.client_id, &activity);

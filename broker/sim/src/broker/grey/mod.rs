@@ -20,6 +20,7 @@ use crate::{
 };
 use klamm_metadata::Partition;
 use klamm_protocol::{CreateTopicsRequest, create_topics_request::CreatableTopic};
+use klamm_replication::transit;
 use klamm_world::World;
 use std::{path::Path, sync::Arc, time::Duration};
 use writers::{TOPIC, Writers};
@@ -55,12 +56,15 @@ enum GreyFault {
 impl GreyFault {
     /// The longest time for which a partition may accept no writes.
     fn bound(self, layout: &Layout) -> Duration {
-        Duration::from_secs(match self {
+        let direct = Duration::from_secs(match self {
             Self::SlowDisk(_) => 20,
             // the controller cannot tell a broker that it does not hear from a paused one, and waits for its session
             Self::OneWay | Self::Deaf if layout.settings != SHORT_SESSIONS => 17,
             _ => 8,
-        })
+        });
+
+        // A bucket delays the last write before the fault, the notice of a silent follower, and the first write after it.
+        if layout.transit_latency.is_some() { direct + transit::DELAY_MAX * 3 } else { direct }
     }
 
     /// Records with `acks=1` cannot leave a leader whose links are cut.

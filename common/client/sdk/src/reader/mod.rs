@@ -11,7 +11,7 @@ mod fetched;
 
 pub use fetched::Fetched;
 
-use crate::{Cluster, PartitionKey, Result, by_topic, leaders::leader_of, mutants};
+use crate::{Cluster, PartitionKey, Result, by_topic, leaders::leader_of, mutants, refused};
 use klamm_client::{ClientError, RETRY_AFTER, check_error_code};
 use klamm_protocol::{
     ErrorCode, FetchRequest, FetchResponse,
@@ -393,6 +393,12 @@ impl Reader {
             Ok(()) => {}
         }
         if data.preferred_read_replica >= 0 {
+            // A follower that cannot serve names the leader, which may not know of that yet.
+            if cursor.at_follower_until.is_some() {
+                let error = refused(what(), ErrorCode::NotLeaderOrFollower, None);
+                return self.fail(&[key], error);
+            }
+
             cursor.state = State::Ready(BrokerId(data.preferred_read_replica));
             cursor.at_follower_until = Some(self.cluster.now().plus(FOLLOWER_TIME_MAX));
             return Ok(());

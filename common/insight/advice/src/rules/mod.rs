@@ -6,6 +6,7 @@ mod bucket_repairs;
 mod clients;
 mod cluster;
 mod connectors;
+mod cross_zone;
 mod data;
 mod demotion;
 mod disk_remedy;

@@ -31,7 +31,8 @@ fn a_topic_gets_the_settings_that_would_save_its_traffic() {
     let check = |bytes, expected: &[&str]| {
         let changes =
             Vec::from_iter(savings(&zoned(10, bytes)).into_iter().map(|finding| finding.change)).concat();
-        let named = ["Set client.rack", "replica.selector.class", "transport=bucket"];
+        let named =
+            ["Set client.rack", "klamm cluster brokers", "transport=bucket", "transport=direct", "only if"];
         assert_eq!(
             Vec::from_iter(named.into_iter().filter(|one| changes.contains(one))),
             expected,
@@ -41,11 +42,45 @@ fn a_topic_gets_the_settings_that_would_save_its_traffic() {
 
     check(CrossRackBytes { consumer_without_rack: 3 * MIB, ..none }, &[]);
     check(CrossRackBytes { consumer_without_rack: 4 * MIB, ..none }, &["Set client.rack"]);
-    check(CrossRackBytes { consumer: 3 * MIB, ..none }, &["replica.selector.class"]);
-    // Six pairs of brokers need 12 MiB/s.
-    check(CrossRackBytes { follower: 119 * MIB, ..none }, &[]);
-    check(CrossRackBytes { follower: 120 * MIB, ..none }, &["transport=bucket"]);
-    check(CrossRackBytes { bucket: 900 * MIB, ..none }, &[]);
+    check(CrossRackBytes { consumer: 3 * MIB, ..none }, &["klamm cluster brokers"]);
+    // The two followers of this broker need 4 MiB/s. Idle links do not count.
+    check(CrossRackBytes { follower: 39 * MIB, ..none }, &[]);
+    check(CrossRackBytes { follower: 40 * MIB, ..none }, &["transport=bucket"]);
+    check(CrossRackBytes { bucket: 900 * MIB, follower: 9 * MIB, too_few_for_bucket: 9 * MIB, ..none }, &[]);
+    check(CrossRackBytes { follower: MIB, too_few_for_bucket: MIB, ..none }, &["transport=direct"]);
+}
+
+#[test]
+fn a_small_topic_saves_only_beside_a_large_one() {
+    let advice_beside = |cross_rack| {
+        let mut state = zoned(10, CrossRackBytes { follower: 5 * MIB, ..CrossRackBytes::default() });
+        state.topics.insert("large".to_owned(), state.topics["t"].clone());
+        // The console reads no settings.
+        state.topics.get_mut("t").unwrap().settings = Err("not read".to_owned());
+
+        let Counters::Topics(topics) = &mut state.traffic.brokers.get_mut(&0).unwrap().counters else {
+            panic!()
+        };
+        topics.insert("large".to_owned(), TopicTraffic { cross_rack, ..TopicTraffic::default() });
+        savings(&state).pop().unwrap().change
+    };
+
+    let none = CrossRackBytes::default();
+    assert!(advice_beside(CrossRackBytes { follower: 90 * MIB, ..none }).ends_with("do so too."));
+    assert!(advice_beside(CrossRackBytes { bucket: 90 * MIB, ..none }).ends_with("transport=bucket."));
+}
+
+#[test]
+fn a_missing_replica_selector_is_named() {
+    let mut state = zoned(10, CrossRackBytes { consumer_without_rack: 9 * MIB, ..CrossRackBytes::default() });
+    let evidence = state.brokers.get_mut(&1).unwrap().evidence.as_mut().unwrap();
+    evidence.vitals.as_mut().unwrap().lacks_replica_selector = true;
+
+    assert!(
+        savings(&state)[0]
+            .change
+            .contains("replica.selector.class=org.apache.kafka.common.replica.RackAware")
+    );
 }
 
 #[test]
@@ -69,7 +104,7 @@ fn one_zone_has_nothing_to_save() {
 
 #[test]
 fn bytes_count_for_a_group_only_if_no_other_has_that_client_id() {
-    let mut state = zoned(10, CrossRackBytes::default());
+    let mut state = zoned(10, CrossRackBytes { consumer: 13 * MIB, ..CrossRackBytes::default() });
     for (group, ids) in [("own", ["own-1", "own-2"]), ("first", ["rdkafka"; 2]), ("second", ["rdkafka"; 2])] {
         let members = ids.map(|id| Member { client_id: id.to_owned(), ..Member::default() }).into();
         state.groups.insert(group.to_owned(), Group { members, ..Group::default() });
@@ -84,8 +119,12 @@ fn bytes_count_for_a_group_only_if_no_other_has_that_client_id() {
         readers.insert(ClientName::shortened("ANONYMOUS", id), activity);
     }
 
-    let findings = savings(&state);
+    let findings = &savings(&state)[1..];
     let subjects = Vec::from_iter(findings.iter().map(|finding| finding.subject.clone()));
     assert_eq!(subjects, [Subject::Client("rdkafka".to_owned()), Subject::Group("own".to_owned())]);
     assert!(findings[0].evidence.ends_with("The groups first, second share this client.id."));
+
+    // The consumers have been corrected.
+    state.traffic = zoned(10, CrossRackBytes::default()).traffic;
+    assert!(savings(&state).is_empty());
 }
