@@ -7,7 +7,7 @@
 use klamm_evidence::{ClientActivity, ClientName};
 use klamm_types::Mono;
 use parking_lot::{Mutex, MutexGuard};
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, time::Duration};
 
 const PERIOD_NANOS: u64 = 150_000_000_000;
 const CLIENTS_MAX: usize = 256;
@@ -58,6 +58,11 @@ impl RecentClients {
     }
 
     pub fn report(&self, now: Mono) -> BTreeMap<ClientName, ClientActivity> {
+        self.report_active_within(now, Duration::MAX)
+    }
+
+    /// Leaves out the clients that have been silent for longer.
+    pub fn report_active_within(&self, now: Mono, time: Duration) -> BTreeMap<ClientName, ClientActivity> {
         let periods = self.periods(now);
         let mut all: BTreeMap<ClientName, Entry> = BTreeMap::new();
         for (user, clients) in periods.previous.users.iter().chain(&periods.current.users) {
@@ -70,7 +75,8 @@ impl RecentClients {
             active_millis: entry.last.since(entry.first).as_millis() as u64,
             ..entry.activity
         };
-        all.into_iter().map(|(name, entry)| (name, activity(entry))).collect()
+        let active = all.into_iter().filter(|(_, entry)| now.since(entry.last) <= time);
+        active.map(|(name, entry)| (name, activity(entry))).collect()
     }
 
     fn periods(&self, now: Mono) -> MutexGuard<'_, Periods> {
@@ -104,6 +110,16 @@ mod tests {
             let report = clients.report(at(second));
             assert_eq!(report.values().next().map(|one| (one.batches, one.active_millis)), expected);
         }
+    }
+
+    #[test]
+    fn silent_clients_can_be_left_out() {
+        let clients = RecentClients::default();
+        clients.record(at(1), "ann", "corrected", &batch());
+        clients.record(at(9), "ann", "shop", &batch());
+
+        let report = clients.report_active_within(at(12), Duration::from_secs(10));
+        assert_eq!(Vec::from_iter(report.keys().map(|name| &name.id)), ["shop"]);
     }
 
     #[test]

@@ -7,6 +7,10 @@ use klamm_metadata::decide::{SCHEMAS, is_internal};
 use klamm_monitor::{checks, metrics::topic_traffic};
 use klamm_security::acl::Operation;
 use klamm_types::{Mono, Str};
+use std::time::Duration;
+
+/// A consumer that no longer reads from other racks has been corrected, or has stopped.
+const READER_SILENCE_MAX: Duration = Duration::from_secs(10);
 
 /// The operator needs the users only of such topics, to tell whether they were locked out.
 const JUST_FALLEN_SILENT_MILLIS: std::ops::Range<u64> = 60_000..3_600_000;
@@ -46,7 +50,7 @@ pub async fn of_broker(call: &Call) -> Evidence {
     }
 
     evidence.clients = node.metrics.clients.report(node.now());
-    evidence.readers = node.metrics.readers.report(node.now());
+    evidence.readers = node.metrics.readers.report_active_within(node.now(), READER_SILENCE_MAX);
     evidence.process = node.world.usage().await.map(|usage| Process {
         cores: usage.cores,
         open_files: usage.open_files,

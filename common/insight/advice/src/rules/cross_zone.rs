@@ -85,12 +85,8 @@ pub(super) fn traffic(check: &mut Check<'_>) {
     };
 
     let topics = check.earlier().map(|(earlier, _)| flows_by_topic(check.state, earlier, &racks));
-    let mut findings = topics.as_ref().map(|topics| of_topics(topics, &racks)).unwrap_or_default();
-
-    // The counts of consumers cover minutes, so they outlast a correction.
-    if topics.is_none_or(|topics| topics.values().map(Flows::consumed).sum::<f64>() >= RATE_MIN) {
-        findings.extend(of_consumers(check, &racks));
-    }
+    let mut findings = topics.map(|topics| of_topics(&topics, &racks)).unwrap_or_default();
+    findings.extend(of_consumers(check, &racks));
 
     findings.sort_by(|one, other| other.0.total_cmp(&one.0));
     for (_, subject, evidence, change) in findings {

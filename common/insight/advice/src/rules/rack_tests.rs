@@ -104,7 +104,7 @@ fn one_zone_has_nothing_to_save() {
 
 #[test]
 fn bytes_count_for_a_group_only_if_no_other_has_that_client_id() {
-    let mut state = zoned(10, CrossRackBytes { consumer: 13 * MIB, ..CrossRackBytes::default() });
+    let mut state = zoned(10, CrossRackBytes::default());
     for (group, ids) in [("own", ["own-1", "own-2"]), ("first", ["rdkafka"; 2]), ("second", ["rdkafka"; 2])] {
         let members = ids.map(|id| Member { client_id: id.to_owned(), ..Member::default() }).into();
         state.groups.insert(group.to_owned(), Group { members, ..Group::default() });
@@ -119,12 +119,8 @@ fn bytes_count_for_a_group_only_if_no_other_has_that_client_id() {
         readers.insert(ClientName::shortened("ANONYMOUS", id), activity);
     }
 
-    let findings = &savings(&state)[1..];
+    let findings = savings(&state);
     let subjects = Vec::from_iter(findings.iter().map(|finding| finding.subject.clone()));
     assert_eq!(subjects, [Subject::Client("rdkafka".to_owned()), Subject::Group("own".to_owned())]);
     assert!(findings[0].evidence.ends_with("The groups first, second share this client.id."));
-
-    // The consumers have been corrected.
-    state.traffic = zoned(10, CrossRackBytes::default()).traffic;
-    assert!(savings(&state).is_empty());
 }
