@@ -175,6 +175,7 @@ def test_the_cost_table(tmp_path, seaweed):
         def measure(topic, has_racks, config):
             create(cluster, topic, config)
             load = Load(cluster, topic, 10 * MIB)
+            load.settings["enable.idempotence"] = False  # librdkafka's default, with more than one batch in flight
             readers = [consumer(cluster, topic, rack_of(zone) if has_racks else "") for zone in (1, 2, 3)]
 
             with in_threads(load, *readers):
