@@ -16,7 +16,7 @@ from pathlib import Path
 import loads
 from capacity_servers import CORES, LOAD_CORES, Brokers, Floor, on_cores
 from loads import Load
-from machine import congestion_control
+from machine import congestion_control, write_key_store
 
 KAFKA = "Kafka"
 # Kafka is warm when the JIT compilers of each JVM use less than this part of a core, on average.
@@ -32,6 +32,14 @@ class Row:
     load: Load
     aim: float | None = None  # a multiple of Kafka's rate
     replicas: int = 1
+    is_production: bool = False
+    fsync: bool = False
+
+
+def production(partitions: int, fsync: bool = False) -> Row:
+    load = Load(partitions, partitions, partitions, records=10, size=500, idempotent=True, in_flight=5, lz4=True)
+    title = f"production, {partitions:,} partitions{', fsync' if fsync else ''}"
+    return Row(title, load, replicas=3, is_production=True, fsync=fsync)
 
 
 ROWS = {
@@ -45,6 +53,10 @@ ROWS = {
     "fanout": Row("200 consumers of one partition", Load(1, 1, 200, size=1024), aim=3),
     "replicated": Row("leader of three replicas", Load(16, 64, idempotent=True), replicas=3),
     "latency": Row("three replicas, 1,000 batches per second", Load(16, 64, idempotent=True, rate=1000), replicas=3),
+    "production": production(16),
+    "production-wide": production(1000),
+    "fsync": production(16, fsync=True),
+    "fsync-wide": production(1000, fsync=True),
 }
 
 
@@ -65,13 +77,13 @@ class Benchmark:
     def measure(self, server: Brokers | Floor, row: Row, seconds: float) -> Sample:
         load = replace(row.load, max_bytes=loads.MAX_BYTES // row.replicas)
 
-        with server.topic(load.partitions) as target, on_cores(LOAD_CORES):
+        with server.topic(load.partitions, row.fsync) as target, on_cores(LOAD_CORES):
             if not load.producers:
                 filling = replace(load, producers=load.partitions, consumers=0, max_bytes=400 * 10**6)
                 loads.run(self.folder, target, filling, 60)
             elif load.partitions > 100 or row.replicas > 1:
                 # The first appends create files, and wait until the followers have found the topic.
-                enough = 20 * load.producers * load.size
+                enough = 20 * load.producers * load.size * load.records
                 loads.run(self.folder, target, replace(load, rate=0, max_bytes=enough), 60)
 
             began = time.monotonic()
@@ -124,17 +136,21 @@ class Benchmark:
                     self.failures.append(f"{row.title}: {failure}")
 
     def run(self, programs: dict[str, str], rows: list[Row]) -> None:
-        for replicas in sorted({row.replicas for row in rows}):
+        for shape in sorted({(row.replicas, row.is_production) for row in rows}):
+            replicas, is_production = shape
+            key_store = write_key_store(self.folder / "broker.pem") if is_production else None
+            layout = (self.folder, replicas, key_store)
+
             kafka: list[Brokers | Floor] = []
             if self.options.only != "klamm":
-                kafka.append(Brokers(KAFKA, None, self.folder, replicas))
+                kafka.append(Brokers(KAFKA, None, *layout))
 
-            others: list[Brokers | Floor] = [Brokers(*named, self.folder, replicas) for named in programs.items()]
-            others.append(Floor(self.folder, replicas))
+            others: list[Brokers | Floor] = [Brokers(*named, *layout) for named in programs.items()]
+            others.append(Floor(*layout))
 
             # Three idle JVMs would show in the latencies of the others.
             for servers in [kafka + others] if replicas == 1 else [kafka, others]:
-                self.run_in_turns(servers, [row for row in rows if row.replicas == replicas])
+                self.run_in_turns(servers, [row for row in rows if (row.replicas, row.is_production) == shape])
 
 
 def verdict(row: Row, name: str, rates: dict[str, float]) -> str:
@@ -151,8 +167,8 @@ def spread(values: Iterable[float], form: str) -> str:
 
 
 def print_table(results: dict[Row, dict[str, list[Sample]]]) -> None:
-    print("| Load | Server | Batches/s | × Kafka | × floor | p99, ms | Its core | Load's core | JIT | Aim |")
-    print("|---|---|--:|--:|--:|--:|--:|--:|--:|---|")
+    print("| Load | Server | Batches/s | × Kafka | × floor | CPU, µs | p99, ms | Its core | Load's core | JIT | Aim |")
+    print("|---|---|--:|--:|--:|--:|--:|--:|--:|--:|---|")
 
     for row, by_server in results.items():
         rates = {name: statistics.median(one.rate for one in samples) for name, samples in by_server.items()}
@@ -163,6 +179,7 @@ def print_table(results: dict[Row, dict[str, list[Sample]]]) -> None:
                 name,
                 spread((one.rate for one in samples), ",.0f"),
                 *(f"{rates[name] / rates[peer]:.2f}" if peer in rates else "" for peer in (KAFKA, Floor.name)),
+                spread((1e6 * one.result.broker_cores / one.rate for one in samples), ".1f"),
                 spread((one.result.p99_ms for one in samples), ".2f") if row.load.producers else "",
                 f"{statistics.median(one.result.broker_cores for one in samples):.0%}",
                 f"{statistics.median(one.result.load_cores for one in samples):.0%}",
@@ -199,7 +216,7 @@ def main() -> None:
     programs |= {program: os.path.abspath(program) for program in options.compare}
 
     with tempfile.TemporaryDirectory(prefix="klamm-capacity-") as folder:
-        loads.prepare(Path(folder))
+        loads.prepare(Path(folder), with_tls=any(ROWS[name].is_production for name in options.rows))
         benchmark = Benchmark(Path(folder), options)
         try:
             benchmark.run(programs, [ROWS[name] for name in options.rows])

@@ -195,9 +195,9 @@ class Broker(DetachedNode):
         assert error == 0, f"creating {topic} failed with error {error}"
         self.wait_leaders(topic, partitions)
 
-    def create_led(self, topic: str, partitions: int, replicas: list[int]) -> None:
+    def create_led(self, topic: str, partitions: int, replicas: list[int], settings: dict[str, str] | None = None) -> None:
         """Creates a topic that this broker leads, as the first of `replicas`."""
-        error = self.ask(lambda client: client.create_on(topic, partitions, replicas), 60)
+        error = self.ask(lambda client: client.create_on(topic, partitions, replicas, settings or {}), 60)
         assert error == 0, f"creating {topic} failed with error {error}"
         poll(lambda: self.leads_in_sync(topic, partitions), step_s=0.05)
 

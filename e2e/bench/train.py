@@ -120,7 +120,7 @@ def run_crowd(cluster: Cluster, folder: Path, topic: str, replicas: int, steps: 
     leader.create_led(topic, steps[0].partitions, list(IDS[:replicas]))
 
     for load in steps:
-        result = loads.run(folder, Target(topic, leader.port, leader.pid), load, SECONDS)
+        result = loads.run(folder, Target(topic, leader.port, [leader.pid]), load, SECONDS)
         print(f"{topic}: {result.produced} batches produced, {result.consumed} consumed", flush=True)
 
     cluster.delete(topic)

@@ -137,11 +137,12 @@ class Client:
         body = array([string(topic) + struct.pack(">ih", partitions, replicas) + array([]) + configs])
         return self._create(body)
 
-    def create_on(self, topic: str, partitions: int, brokers: list[int]) -> int:
+    def create_on(self, topic: str, partitions: int, brokers: list[int], settings: dict[str, str]) -> int:
         """Creates a topic whose partitions all have these replicas. The first leads. Returns the error code."""
         replicas = array([struct.pack(">i", broker) for broker in brokers])
         assignments = array([struct.pack(">i", partition) + replicas for partition in range(partitions)])
-        return self._create(array([string(topic) + struct.pack(">ih", -1, -1) + assignments + array([])]))
+        configs = array([string(name) + string(value) for name, value in settings.items()])
+        return self._create(array([string(topic) + struct.pack(">ih", -1, -1) + assignments + configs]))
 
     def _create(self, body: bytes) -> int:
         answer = self._call(19, 2, body + struct.pack(">ib", 60000, 0))

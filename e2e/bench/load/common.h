@@ -1,4 +1,4 @@
-// What load.c and floor.c share: Kafka's encoding, and connections on loopback.
+// What load.c and floor.c share: Kafka's encoding, and connections on loopback, with or without TLS.
 #define _GNU_SOURCE
 #include <arpa/inet.h>
 #include <err.h>
@@ -11,6 +11,9 @@
 #include <sys/epoll.h>
 #include <sys/param.h>
 #include <unistd.h>
+#ifdef WITH_TLS
+#include <openssl/ssl.h>
+#endif
 
 #define CLIENT_ID "load"
 
@@ -35,8 +38,71 @@ static inline int64_t number_at(const uint8_t *place, int bytes) {
   return value;
 }
 
+#ifdef WITH_TLS
+enum { MAX_FDS = 1 << 13 };
+static SSL *sessions[MAX_FDS];
+
+// Without a key store this is the client, and it checks no certificate.
+static inline void start_tls(int fd, const char *key_store) {
+  static SSL_CTX *contexts[2];
+  SSL_CTX **context = contexts + !!key_store;
+  if (!*context) {
+    *context = SSL_CTX_new(TLS_method());
+    SSL_CTX_set_read_ahead(*context, true);
+    SSL_CTX_set_default_read_buffer_len(*context, 64 << 10);
+    SSL_CTX_clear_mode(*context, SSL_MODE_AUTO_RETRY); // a session ticket must not block until the next response
+    if (key_store) SSL_CTX_use_certificate_file(*context, key_store, SSL_FILETYPE_PEM);
+    if (key_store) SSL_CTX_use_PrivateKey_file(*context, key_store, SSL_FILETYPE_PEM);
+  }
+
+  if (fd >= MAX_FDS) errx(1, "there are too many connections");
+  SSL *session = sessions[fd] = SSL_new(*context);
+  SSL_set_fd(session, fd);
+  if ((key_store ? SSL_accept : SSL_connect)(session) != 1) errx(1, "the TLS handshake has failed");
+}
+
+static inline bool has_tls(int fd) {
+  return fd >= 0 && fd < MAX_FDS && sessions[fd];
+}
+
+// epoll does not know of these bytes.
+static inline bool has_buffered(int fd) {
+  return has_tls(fd) && SSL_has_pending(sessions[fd]);
+}
+
+static inline long send_some(int fd, const void *data, long size) {
+  return has_tls(fd) ? SSL_write(sessions[fd], data, size) : write(fd, data, size);
+}
+
+// Returns -1 at the end, and 0 after a message of TLS itself.
+static inline long receive_some(int fd, void *data, long size) {
+  if (!has_tls(fd)) return read(fd, data, size) ?: -1;
+
+  long count = SSL_read(sessions[fd], data, size);
+  return count > 0 ? count : SSL_get_error(sessions[fd], count) == SSL_ERROR_WANT_READ ? 0 : -1;
+}
+
+static inline void close_connection(int fd) {
+  if (has_tls(fd)) sessions[fd] = NULL;
+  close(fd);
+}
+#else
+#define start_tls(fd, key_store) errx(2, "this program was compiled without TLS")
+#define has_tls(fd) false
+#define has_buffered(fd) false
+#define send_some write
+#define receive_some(fd, data, size) (read(fd, data, size) ?: -1)
+#define close_connection close
+#endif
+
 static inline void write_all(int fd, const void *data, long size) {
-  if (write(fd, data, size) != size) err(1, "cannot write %ld bytes", size);
+  if (send_some(fd, data, size) != size) err(1, "cannot write %ld bytes", size);
+}
+
+static inline void receive_all(int fd, void *data, long size) {
+  for (long count; size > 0; data += count, size -= count) {
+    if ((count = receive_some(fd, data, size)) < 0) errx(1, "a connection has ended");
+  }
 }
 
 static inline struct sockaddr_in loopback(int port) {

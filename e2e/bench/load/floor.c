@@ -3,12 +3,14 @@
 //
 //   floor leader FOLDER [PORT_OF_A_FOLLOWER...]
 //   floor follower FOLDER
+//
+// If the variable KEY_STORE names a file with a key and its certificate, all connections have TLS.
 #include "common.h"
 #include <fcntl.h>
 #include <signal.h>
 #include <sys/sendfile.h>
 
-enum { MAX_PARTITIONS = 1000, MAX_FOLLOWERS = 2 };
+enum { MAX_PARTITIONS = 1000, MAX_FOLLOWERS = 2, MAX_UNREPLICATED = 1 << 16 };
 // Up to this size a copy costs less than a second call on the socket.
 enum { COPIED_BYTES = 16 << 10 };
 // Positions of the topic's name in the requests.
@@ -17,8 +19,7 @@ enum { BODY = 14 + sizeof CLIENT_ID - 1, PRODUCE_TOPIC = BODY + 12, FETCH_TOPIC 
 typedef struct Connection {
   int fd;
   bool is_follower;
-  // In bytes. A consumer's place in its file, or in the replicated stream the end of a producer's batch, or of all
-  // that a follower has stored.
+  // In bytes. A consumer's place in its file, or in the replicated stream the end of all that a follower has stored.
   off_t position;
   struct Connection *next_waiting;
   long received;
@@ -32,6 +33,7 @@ typedef struct {
 } Partition;
 
 static const char *folder;
+static const char *key_store;
 static Partition partitions[MAX_PARTITIONS];
 // These are the same in all requests of a load.
 static int topic_bytes;
@@ -40,7 +42,13 @@ static long batch_records;
 
 static Connection *followers[MAX_FOLLOWERS];
 static int follower_count;
-static Connection *waiting_producers;
+// A ring of the batches that wait for followers, each with its end in the replicated stream.
+static struct {
+  Connection *producer;
+  off_t end;
+} unreplicated[MAX_UNREPLICATED];
+static long appended_batches;
+static long replicated_batches;
 static uint8_t unsent[MAX_REQUEST_BYTES];
 static long unsent_bytes;
 static off_t stream_bytes;
@@ -62,25 +70,25 @@ static Connection *new_connection(int poll, int fd) {
 static void send_success(Connection *connection, int size) {
   uint8_t response[256] = {0};
   store(response, size - 4, 4);
-  send(connection->fd, response, size, 0);
+  send_some(connection->fd, response, size);
 }
 
 static void send_records(Connection *consumer, Partition *partition) {
-  static uint8_t response[256 + COPIED_BYTES];
+  static uint8_t response[256 + FETCH_BYTES];
   long head = topic_bytes + FETCH_RECORDS;
   long size = MIN(partition->size - consumer->position, FETCH_BYTES / batch_bytes * batch_bytes);
   store(response, head + size - 4, 4);
   store(response + topic_bytes + FETCH_HIGH_WATERMARK, partition->size / batch_bytes * batch_records, 8);
   store(response + topic_bytes + FETCH_LENGTH, size, 4);
 
-  if (size > COPIED_BYTES) {
+  if (size > COPIED_BYTES && !key_store) {
     send(consumer->fd, response, head, MSG_MORE);
     sendfile(consumer->fd, partition->file, &consumer->position, size);
     return;
   }
 
   if (pread(partition->file, response + head, size, consumer->position) != size) err(1, "cannot read");
-  send(consumer->fd, response, head + size, 0);
+  send_some(consumer->fd, response, head + size);
 }
 
 static void send_to_followers(void) {
@@ -96,21 +104,23 @@ static void replicate(Connection *producer, uint8_t *batch) {
   unsent_bytes += batch_bytes;
   stream_bytes += batch_bytes;
 
-  producer->position = stream_bytes;
-  producer->next_waiting = waiting_producers;
-  waiting_producers = producer;
+  unreplicated[appended_batches % MAX_UNREPLICATED].producer = producer;
+  unreplicated[appended_batches++ % MAX_UNREPLICATED].end = stream_bytes;
 }
 
 static void acknowledge_replicated(Connection *follower) {
-  if (recv(follower->fd, &follower->position, sizeof(off_t), MSG_WAITALL) <= 0) errx(1, "a follower has ended");
+  off_t stored[64];
+  long size = receive_some(follower->fd, stored, sizeof stored);
+  if (size < 0 || size % sizeof(off_t)) errx(1, "a follower has ended");
+  if (size) follower->position = stored[size / sizeof(off_t) - 1];
 
   off_t replicated = stream_bytes;
   for (int index = 0; index < follower_count; index++) replicated = MIN(replicated, followers[index]->position);
 
-  // The list begins with the newest batch.
-  Connection **done = &waiting_producers;
-  while (*done && (*done)->position > replicated) done = &(*done)->next_waiting;
-  for (; *done; *done = (*done)->next_waiting) send_success(*done, topic_bytes + PRODUCE_END);
+  for (; replicated_batches < appended_batches; replicated_batches++) {
+    if (unreplicated[replicated_batches % MAX_UNREPLICATED].end > replicated) return;
+    send_success(unreplicated[replicated_batches % MAX_UNREPLICATED].producer, topic_bytes + PRODUCE_END);
+  }
 }
 
 static void produce(Connection *producer, Partition *partition, uint8_t *fields) {
@@ -144,14 +154,14 @@ static void fetch(Connection *consumer, Partition *partition, uint8_t *fields) {
   }
 }
 
-static void answer(Connection *client) {
-  int key = number_at(client->request + 4, 2);
+static void answer(Connection *client, uint8_t *request) {
+  int key = number_at(request + 4, 2);
   if (key == INIT_PRODUCER_ID) {
     send_success(client, INIT_END);
     return;
   }
 
-  uint8_t *topic = client->request + (key == PRODUCE ? PRODUCE_TOPIC : FETCH_TOPIC);
+  uint8_t *topic = request + (key == PRODUCE ? PRODUCE_TOPIC : FETCH_TOPIC);
   topic_bytes = number_at(topic, 2);
   uint8_t *entry = topic + 2 + topic_bytes + 4;
   int64_t index = number_at(entry, 4);
@@ -161,18 +171,25 @@ static void answer(Connection *client) {
 }
 
 static void receive(Connection *client) {
-  long size = read(client->fd, client->request + client->received, MAX_REQUEST_BYTES - client->received);
-  if (size <= 0) {
-    close(client->fd);
+  long size = receive_some(client->fd, client->request + client->received, MAX_REQUEST_BYTES - client->received);
+  if (size < 0) {
+    close_connection(client->fd);
     client->fd = -1; // it is not freed, because it may be on a waiting list
     return;
   }
 
-  client->received += size;
-  if (client->received >= 4 && client->received == number_at(client->request, 4) + 4) {
-    client->received = 0;
-    answer(client);
-  }
+  uint8_t *next = client->request;
+  uint8_t *end = next + client->received + size;
+  for (; end - next >= 4 && end - next >= number_at(next, 4) + 4; next += number_at(next, 4) + 4) answer(client, next);
+
+  client->received = end - next;
+  if (next > client->request) memmove(client->request, next, client->received);
+}
+
+static int accept_from(int listener) {
+  int fd = accept(listener, NULL, NULL);
+  if (key_store) start_tls(fd, key_store);
+  return fd;
 }
 
 static void lead(int listener, char **ports) {
@@ -180,6 +197,7 @@ static void lead(int listener, char **ports) {
   watch(poll, listener, NULL);
   for (; *ports; ports++) {
     Connection *follower = new_connection(poll, connect_to(atoi(*ports)));
+    if (key_store) start_tls(follower->fd, NULL);
     follower->is_follower = true;
     followers[follower_count++] = follower;
   }
@@ -190,12 +208,12 @@ static void lead(int listener, char **ports) {
     for (int index = 0; index < ready; index++) {
       Connection *connection = events[index].data.ptr;
       if (!connection) {
-        new_connection(poll, accept(listener, NULL, NULL));
-      } else if (connection->is_follower) {
-        acknowledge_replicated(connection);
-      } else {
-        receive(connection);
+        connection = new_connection(poll, accept_from(listener));
+        if (!has_buffered(connection->fd)) continue; // the handshake may have read the first request
       }
+
+      do (connection->is_follower ? acknowledge_replicated : receive)(connection);
+      while (has_buffered(connection->fd));
     }
     send_to_followers();
   }
@@ -206,16 +224,21 @@ static void follow(int leader) {
   int file = new_file();
   off_t stored = 0;
 
-  for (long size; (size = read(leader, buffer, sizeof buffer)) > 0;) {
+  for (long size, more; (size = receive_some(leader, buffer, sizeof buffer)) >= 0;) {
+    for (; has_buffered(leader) && size < sizeof buffer; size += more) {
+      if ((more = receive_some(leader, buffer + size, sizeof buffer - size)) < 0) return;
+    }
+
     write_all(file, buffer, size);
     stored += size;
-    send(leader, &stored, sizeof stored, 0);
+    send_some(leader, &stored, sizeof stored);
   }
 }
 
 int main(int argc, char **argv) {
   if (argc < 3 || argc > 3 + MAX_FOLLOWERS) errx(2, "usage: floor leader|follower FOLDER [PORT [PORT]]");
   folder = argv[2];
+  key_store = getenv("KEY_STORE");
   signal(SIGPIPE, SIG_IGN);
 
   int listener = new_socket();
@@ -228,7 +251,7 @@ int main(int argc, char **argv) {
   fflush(stdout);
 
   if (strcmp(argv[1], "leader")) {
-    follow(accept(listener, NULL, NULL));
+    follow(accept_from(listener));
   } else {
     lead(listener, argv + 3);
   }
