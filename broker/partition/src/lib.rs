@@ -9,6 +9,7 @@
 
 mod ack_gate;
 mod backlog;
+mod by_shard;
 mod compaction;
 mod delete;
 mod follower;
@@ -40,6 +41,7 @@ mod watch;
 
 pub use ack_gate::AckGate;
 pub use backlog::UnreadRange;
+pub use by_shard::ByShard;
 pub use compaction::{Assignment, BackupEnd, CompactedLog};
 pub use delete::DeletionProgress;
 pub use follower::{FetchPosition, FetchedPartition};

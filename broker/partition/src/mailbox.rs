@@ -253,7 +253,7 @@ impl Shared {
             return None;
         }
         let shard = self.shard.try_lock()?;
-        let since = self.world.clock.now().mono;
+        let since = self.world.clock.mono();
         // any work may have to open a log, which waits for the disk
         let is_borrowed = shard.as_ref().is_some_and(|shard| shard.unopened.is_empty())
             && self.queued.load(Ordering::Relaxed) == 0
@@ -310,7 +310,7 @@ impl Drop for BorrowedShard<'_> {
     fn drop(&mut self) {
         self.shared.stall.count_step();
 
-        let now = self.shared.world.clock.now().mono;
+        let now = self.shared.world.clock.mono();
         let took = now.since(self.since);
         if took > SLOW {
             let from = Mono(self.shared.slow_until.load(Ordering::Relaxed)).max(now);

@@ -8,6 +8,7 @@ use klamm_protocol::ErrorCode;
 use klamm_types::{Offset, Wall};
 use klamm_world::World;
 use parking_lot::Mutex;
+use smallvec::{SmallVec, smallvec};
 use std::{
     future::Future,
     pin::Pin,
@@ -18,6 +19,9 @@ use std::{
 
 /// The interval at which a waiting request looks for log threads that are stalled.
 const STALL_CHECK: Duration = Duration::from_millis(200);
+
+/// Such a timeout may begin one [`STALL_CHECK`] late. So a usual request needs no wake-up when its batches are written.
+const LONG_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The offsets of an appended batch.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -51,30 +55,38 @@ impl From<ErrorCode> for ProduceError {
 /// The result for one partition.
 pub type ProduceResult = Result<AppendInfo, ProduceError>;
 
+/// The state of one partition of the request.
+#[derive(Clone, Default)]
+struct Slot {
+    outcome: Option<ProduceResult>,
+    /// Its batch is in the log or was refused.
+    is_written: bool,
+    is_complete: bool,
+    is_unappended: bool,
+    /// Set if it was passed to a log thread.
+    thread: Option<Arc<Stall>>,
+}
+
 struct State {
-    outcomes: Vec<Option<ProduceResult>>,
+    slots: SmallVec<[Slot; 1]>,
     left: usize,
-    /// True for the partitions whose batch is in the log or was refused.
-    written: Vec<bool>,
     unwritten: usize,
-    unappended: Vec<usize>,
-    /// The slots that were passed to log threads.
-    threads: Vec<(usize, Arc<Stall>)>,
     waker: Option<Waker>,
+    /// The waker is that of [`PendingProduce::written`].
+    awaits_writes: bool,
 }
 
 impl State {
     fn mark_written(&mut self, slot: usize) {
-        if !std::mem::replace(&mut self.written[slot], true) {
+        if !std::mem::replace(&mut self.slots[slot].is_written, true) {
             self.unwritten -= 1;
         }
     }
 
-    /// Wakes the waiting task if all results are known, or all batches are written.
+    /// Wakes the waiting task if it has what it waits for.
     fn wake(&mut self) {
-        if (self.left == 0 || self.unwritten == 0)
-            && let Some(waker) = self.waker.take()
-        {
+        let missing = if self.awaits_writes { self.unwritten } else { self.left };
+        if let Some(waker) = self.waker.take_if(|_| missing == 0) {
             waker.wake();
         }
     }
@@ -92,13 +104,11 @@ impl PendingProduce {
     #[must_use]
     pub fn new(partitions: usize) -> Self {
         let state = State {
-            outcomes: vec![None; partitions],
+            slots: smallvec![Slot::default(); partitions],
             left: partitions,
-            written: vec![false; partitions],
             unwritten: partitions,
-            unappended: Vec::new(),
-            threads: Vec::new(),
             waker: None,
+            awaits_writes: false,
         };
         Self { state: Arc::new(Mutex::new(state)), timeline: None }
     }
@@ -123,9 +133,8 @@ impl PendingProduce {
     pub fn complete(&self, slot: usize, outcome: ProduceResult) {
         self.trace(slot, Milestone::Completion);
         let mut state = self.state.lock();
-        // the results are gone once they are taken
-        if state.outcomes.get(slot).is_some_and(Option::is_none) {
-            state.outcomes[slot] = Some(outcome);
+        if !std::mem::replace(&mut state.slots[slot].is_complete, true) {
+            state.slots[slot].outcome = Some(outcome);
             state.left -= 1;
             state.mark_written(slot);
             state.wake();
@@ -134,14 +143,19 @@ impl PendingProduce {
 
     /// Fails a batch that has not reached the log, and never will. After other errors it may be stored.
     pub fn refuse(&self, slot: usize, error: ProduceError) {
-        self.state.lock().unappended.push(slot);
+        self.state.lock().slots[slot].is_unappended = true;
         self.complete(slot, Err(error));
     }
 
     /// The slots that were passed to [`Self::refuse`].
     #[must_use]
     pub fn unappended(&self) -> Vec<usize> {
-        self.state.lock().unappended.clone()
+        self.slots_where(|slot| slot.is_unappended)
+    }
+
+    fn slots_where(&self, condition: impl Fn(&Slot) -> bool) -> Vec<usize> {
+        let state = self.state.lock();
+        (0..state.slots.len()).filter(|index| condition(&state.slots[*index])).collect()
     }
 
     /// Notes that the batch of the partition at `slot` is in the log and waits for its followers.
@@ -158,14 +172,15 @@ impl PendingProduce {
             if state.unwritten == 0 {
                 return Poll::Ready(());
             }
-            state.waker = Some(context.waker().clone());
+            (state.waker, state.awaits_writes) = (Some(context.waker().clone()), true);
             Poll::Pending
         })
         .await;
     }
 
     pub(crate) fn note_thread(&self, slots: impl Iterator<Item = usize>, stall: &Arc<Stall>) {
-        self.state.lock().threads.extend(slots.map(|slot| (slot, Arc::clone(stall))));
+        let mut state = self.state.lock();
+        slots.for_each(|slot| state.slots[slot].thread = Some(Arc::clone(stall)));
     }
 
     /// Waits until the batches are written, and then up to `timeout` for the followers. The batches of a stalled log
@@ -175,22 +190,28 @@ impl PendingProduce {
             return; // the deadlines below would read the clock three times
         }
 
-        let next_check = || world.clock.now().mono.plus(STALL_CHECK);
+        let next_check = || world.clock.mono().plus(STALL_CHECK);
+        if timeout >= LONG_TIMEOUT {
+            if world.deadline(next_check(), self.clone()).await.is_ok() {
+                return;
+            }
+            self.fail_stalled();
+        }
+
         while world.deadline(next_check(), self.written()).await.is_err() {
             self.fail_stalled();
         }
 
-        let deadline = world.clock.now().mono.plus(timeout);
+        let deadline = world.clock.mono().plus(timeout);
         while world.deadline(next_check().min(deadline), self.clone()).await.is_err()
-            && world.clock.now().mono < deadline
+            && world.clock.mono() < deadline
         {
             self.fail_stalled();
         }
     }
 
     fn fail_stalled(&self) {
-        let threads = self.state.lock().threads.clone();
-        for (slot, _) in threads.into_iter().filter(|(_, stall)| stall.is_stalled()) {
+        for slot in self.slots_where(|slot| slot.thread.as_ref().is_some_and(|stall| stall.is_stalled())) {
             self.complete(slot, Err(ErrorCode::NotLeaderOrFollower.into()));
         }
     }
@@ -198,8 +219,9 @@ impl PendingProduce {
     /// Takes the known results. `missing` is the error of the others.
     #[must_use]
     pub fn outcomes_or(&self, missing: ErrorCode) -> Vec<ProduceResult> {
-        let outcomes = std::mem::take(&mut self.state.lock().outcomes);
-        outcomes.into_iter().map(|outcome| outcome.unwrap_or_else(|| Err(missing.into()))).collect()
+        let mut state = self.state.lock();
+        let outcomes = state.slots.iter_mut().map(|slot| slot.outcome.take());
+        outcomes.map(|outcome| outcome.unwrap_or_else(|| Err(missing.into()))).collect()
     }
 }
 
@@ -211,7 +233,7 @@ impl Future for PendingProduce {
         if state.left == 0 {
             return Poll::Ready(());
         }
-        state.waker = Some(context.waker().clone());
+        (state.waker, state.awaits_writes) = (Some(context.waker().clone()), false);
         Poll::Pending
     }
 }

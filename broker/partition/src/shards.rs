@@ -1,11 +1,11 @@
 //! All log threads of a broker.
 
-use super::{LogDirs, Outbox, Shard, ShardHandle};
+use super::{ByShard, LogDirs, Outbox, Shard, ShardHandle};
 use klamm_protocol::ErrorCode;
 use klamm_storage::Device;
 use klamm_types::{BrokerId, TopicIdPartition};
 use klamm_world::World;
-use std::{collections::BTreeMap, path::Path, sync::Arc, time::Duration};
+use std::{path::Path, sync::Arc, time::Duration};
 use tokio::sync::{RwLock, watch};
 
 /// Followers begin to fetch in large groups. Each group changes fetch sessions and ISRs, which costs all brokers much
@@ -170,12 +170,12 @@ impl Shards {
         R: Send + 'static,
     {
         let mut results: Vec<Option<Result<R, ErrorCode>>> = Vec::with_capacity(items.len());
-        let mut by_shard: BTreeMap<usize, Vec<(usize, TopicIdPartition, T)>> = BTreeMap::new();
+        let mut by_shard = ByShard::default();
         for (slot, (partition, item)) in items.into_iter().enumerate() {
             match partition {
                 Ok(partition) => {
                     results.push(None);
-                    by_shard.entry(partition.shard).or_default().push((slot, partition.id, item));
+                    by_shard.push(partition.shard, (slot, partition.id, item));
                 }
                 Err(error) => results.push(Some(Err(error))),
             }

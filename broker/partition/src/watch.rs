@@ -6,6 +6,7 @@
 
 use klamm_types::{PartitionIndex, Str, TopicId};
 use parking_lot::{Mutex, MutexGuard};
+use smallvec::SmallVec;
 use std::{
     cmp,
     future::poll_fn,
@@ -55,7 +56,7 @@ pub struct Watch(Mutex<State>);
 
 #[derive(Debug, Default)]
 struct State {
-    marked: Vec<PartitionKey>,
+    marked: SmallVec<[PartitionKey; 1]>,
     /// True if a change has arrived that the fetch waits for.
     is_ready: bool,
     waker: Option<Waker>,
@@ -89,7 +90,7 @@ impl Watch {
 
     /// Takes the marked partitions. The caller must call [`Interest::unmark`] before it reads them.
     #[must_use]
-    pub fn take_marked(&self) -> Vec<PartitionKey> {
+    pub fn take_marked(&self) -> SmallVec<[PartitionKey; 1]> {
         let mut state = self.state();
         state.is_ready = false;
         std::mem::take(&mut state.marked)
@@ -296,11 +297,11 @@ mod tests {
         let interest = Interest::new(&watch, key(3), Reader::Consumer);
         watchers.add(&interest);
         watchers.notify(PartitionEvent::Committed);
-        assert_eq!(watch.take_marked(), [key(3)]);
+        assert_eq!(watch.take_marked()[..], [key(3)]);
         assert!(watch.wait().now_or_never().is_none(), "the marks were taken");
         interest.unmark();
         watchers.notify(PartitionEvent::Committed);
-        assert_eq!(watch.take_marked(), [key(3)]);
+        assert_eq!(watch.take_marked()[..], [key(3)]);
     }
 
     #[test]

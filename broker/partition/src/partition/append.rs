@@ -14,6 +14,7 @@ use klamm_records::{BatchHeader, ValidatedBatch};
 use klamm_replication::{Acks, Event, Refusal};
 use klamm_storage::{AppendError, LogAppendInfo, Origin, StorageError};
 use klamm_types::{Mono, Now, Wall};
+use smallvec::SmallVec;
 use std::sync::Arc;
 
 /// A batch that waits for the next write.
@@ -118,7 +119,7 @@ impl Partition {
         origin: Origin,
         run: impl Iterator<Item = &'a QueuedBatch> + Clone,
     ) -> bool {
-        let batches: Vec<_> = run.clone().map(|queued| queued.batch.clone()).collect();
+        let batches: SmallVec<[_; 4]> = run.clone().map(|queued| queued.batch.clone()).collect();
         run.clone().for_each(|queued| queued.pending.trace(queued.slot, Milestone::WriteStart));
         let device = self.log.device();
         let results = if origin == Origin::Broker

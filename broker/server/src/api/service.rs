@@ -25,6 +25,8 @@ pub struct ClientService {
     scope: Scope,
     connection: Arc<ConnectionState>,
     first_byte: FirstByte,
+    /// That of the last request, without the request's buffer.
+    client_id: Str,
     /// The arrival of the first request, and the time until the second one.
     opening: Option<(Mono, Option<Duration>)>,
 }
@@ -63,6 +65,7 @@ impl ClientService {
             scope,
             connection: Arc::default(),
             first_byte: FirstByte::default(),
+            client_id: Str::default(),
             opening: None,
         }
     }
@@ -104,12 +107,16 @@ impl ClientService {
             Some((first, gap)) => *gap.get_or_insert_with(|| call.arrived.since(*first)),
             None => self.opening.insert((call.arrived, None)).1.unwrap_or_default(),
         };
+        match &frame.client_id {
+            Some(id) if *id == self.client_id => {}
+            other => self.client_id = other.as_ref().map(Str::detached).unwrap_or_default(),
+        }
         let call = Call {
             round_trip,
             version: frame.version,
             first_byte: self.first_byte.take().unwrap_or(call.arrived),
             frame_bytes,
-            client_id: frame.client_id.as_ref().map(Str::detached).unwrap_or_default(),
+            client_id: self.client_id.clone(),
             correlation_id: frame.correlation_id,
             ..call
         };

@@ -309,6 +309,10 @@ impl FetchSessions {
 fn without_repetitions(
     partitions: Vec<(PartitionKey, PartitionFetch)>,
 ) -> Vec<(PartitionKey, PartitionFetch)> {
+    if partitions.len() < 2 {
+        return partitions;
+    }
+
     let mut places: BTreeMap<PartitionKey, usize> = BTreeMap::new();
     let mut unique: Vec<(PartitionKey, PartitionFetch)> = Vec::with_capacity(partitions.len());
     for (key, fetch) in partitions {

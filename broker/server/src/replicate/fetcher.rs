@@ -10,7 +10,7 @@ use crate::{
     transit::download::{self, Downloader},
 };
 use klamm_client::{ClientError, Connection};
-use klamm_partition::{FetchPosition, FetchedPartition};
+use klamm_partition::{ByShard, FetchPosition, FetchedPartition};
 use klamm_protocol::{
     ErrorCode, FetchRequest, FetchResponse, ListOffsetsRequest,
     fetch_request::ReplicaState,
@@ -20,12 +20,8 @@ use klamm_protocol::{
 use klamm_replication::{DAMAGED_LOG_START, EpochEnd, ThrottleEffect};
 use klamm_settings::keys;
 use klamm_types::{Backoff, BrokerEpoch, LeaderEpoch, Mono, Offset, TopicIdPartition};
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    pin::pin,
-    sync::Arc,
-    time::Duration,
-};
+use smallvec::SmallVec;
+use std::{collections::BTreeSet, pin::pin, sync::Arc, time::Duration};
 
 /// The longest wait between two attempts to reach a leader: it may be back at any time, and everybody waits for it.
 const CONNECT_BACKOFF_MAX: Duration = Duration::from_millis(250);
@@ -218,14 +214,21 @@ impl Fetcher {
         connection: &mut Connection,
         response: FetchResponse,
     ) -> Result<(), FetchStop> {
-        let mut fetched = Vec::new();
+        let mut fetched = ByShard::default();
+        let mut throttled_bytes = 0;
         let mut out_of_range = Vec::new();
         for topic in response.responses {
             for data in topic.partitions {
                 let id = partition_id(topic.topic_id, data.partition_index);
                 let Some(position) = self.schedule.session.position(id) else { continue };
                 match ErrorCode::from_code(data.error_code) {
-                    Some(ErrorCode::None) => fetched.push((id, position, fetched_partition(position, data))),
+                    Some(ErrorCode::None) => {
+                        let data = fetched_partition(position, data);
+                        if position.throttled != ThrottleEffect::No {
+                            throttled_bytes += data.records.len() as u64;
+                        }
+                        fetched.push(self.broker.shards.index_of(id), (id, data));
+                    }
                     Some(ErrorCode::OffsetOutOfRange) => out_of_range.push((id, position)),
                     error => {
                         if error == Some(ErrorCode::OffsetMovedToTieredStorage) {
@@ -237,6 +240,9 @@ impl Fetcher {
                 }
             }
         }
+        if throttled_bytes > 0 {
+            self.broker.throttles.follower.record(self.now(), throttled_bytes);
+        }
         self.append(fetched).await;
         if !out_of_range.is_empty() {
             self.find_log_bounds(connection, out_of_range).await?;
@@ -244,36 +250,31 @@ impl Fetcher {
         Ok(())
     }
 
-    async fn append(&mut self, fetched: Vec<(TopicIdPartition, FetchPosition, FetchedPartition)>) {
+    async fn append(&mut self, fetched: ByShard<(TopicIdPartition, FetchedPartition)>) {
         let shards = &self.broker.shards;
-        let mut by_shard: BTreeMap<usize, Vec<(TopicIdPartition, FetchedPartition)>> = BTreeMap::new();
-        let mut sent = BTreeMap::new();
-        let mut throttled_bytes = 0;
-        for (id, position, data) in fetched {
-            if position.throttled != ThrottleEffect::No {
-                throttled_bytes += data.records.len() as u64;
-            }
-            let changes_log = !data.records.is_empty() || data.diverging.is_some();
-            sent.insert(id, (position, changes_log));
-            by_shard.entry(shards.index_of(id)).or_default().push((id, data));
-        }
-        if throttled_bytes > 0 {
-            self.broker.throttles.follower.record(self.now(), throttled_bytes);
-        }
-        let done = by_shard.into_iter().map(|(shard, fetched)| {
+        let mut with_changes = SmallVec::<[TopicIdPartition; 8]>::new();
+        let appends = fetched.into_iter().map(|(shard, fetched)| {
+            let changes_log = |one: &FetchedPartition| !one.records.is_empty() || one.diverging.is_some();
+            with_changes.extend(fetched.iter().filter(|(_, one)| changes_log(one)).map(|(id, _)| *id));
+
             let truncates = fetched.iter().any(|(_, one)| one.diverging.is_some());
             let bytes = fetched.iter().map(|(_, one)| one.records.len()).sum();
             let append = move |shard: &mut klamm_partition::Shard| shard.append_fetched(fetched);
             shards.get(shard).ask_short((!truncates).then_some(bytes), append)
         });
-        for (id, position) in futures::future::join_all(done).await.into_iter().flatten().flatten() {
-            let Some((before, changes_log)) = sent.get(&id) else { continue };
+        let positions = futures::future::join_all(appends).await;
+        with_changes.sort_unstable();
+
+        let now = self.now();
+        for (id, position) in positions.into_iter().flatten().flatten() {
+            // The session still has the positions of the request.
+            let Some(before) = self.schedule.session.position(id) else { continue };
             let is_unchanged = position
                 .is_some_and(|now| (now.offset, now.last_epoch) == (before.offset, before.last_epoch));
-            if *changes_log && is_unchanged {
-                self.schedule.back_off(self.now(), id, *before); // the log thread has logged the reason
+            if is_unchanged && with_changes.binary_search(&id).is_ok() {
+                self.schedule.back_off(now, id, before); // the log thread has logged the reason
             } else {
-                self.schedule.succeeded(self.now(), id, self.mark_withdrawn(id, position));
+                self.schedule.succeeded(now, id, self.mark_withdrawn(id, position));
             }
         }
     }
@@ -347,9 +348,9 @@ impl Fetcher {
 
     /// Asks the log threads for the positions from which partitions must be fetched.
     async fn positions(&self, ids: Vec<TopicIdPartition>) -> Vec<(TopicIdPartition, Option<FetchPosition>)> {
-        let mut by_shard: BTreeMap<usize, Vec<TopicIdPartition>> = BTreeMap::new();
+        let mut by_shard = ByShard::default();
         for id in ids {
-            by_shard.entry(self.broker.shards.index_of(id)).or_default().push(id);
+            by_shard.push(self.broker.shards.index_of(id), id);
         }
         let positions = by_shard
             .into_iter()
@@ -369,6 +370,10 @@ impl Fetcher {
     }
 
     async fn refresh_positions(&mut self, ids: Vec<TopicIdPartition>) {
+        if ids.is_empty() {
+            return;
+        }
+
         for (id, position) in self.positions(ids).await {
             self.schedule.set_position(self.now(), id, position);
         }
@@ -407,6 +412,10 @@ impl Fetcher {
 
     /// Waits for the disk if the leader may count flushed records only, so that the next request reports them.
     async fn wait_for_flush(&mut self) {
+        if self.schedule.awaiting_flush.is_empty() {
+            return;
+        }
+
         let started = self.now();
         while !self.schedule.awaiting_flush.is_empty() {
             let broker = Arc::clone(&self.broker);

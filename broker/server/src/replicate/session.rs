@@ -93,12 +93,10 @@ impl FollowerSession {
         throttled_bytes_max: i32,
     ) {
         (request.session_id, request.session_epoch) = (self.id, self.epoch);
-        let changed = std::mem::take(&mut self.changed);
-        let ids: Vec<TopicIdPartition> = match self.epoch {
-            INITIAL_EPOCH => self.positions.keys().copied().collect(),
-            _ => changed.into_iter().collect(),
-        };
-        for id in ids {
+        if self.epoch == INITIAL_EPOCH {
+            self.changed = self.positions.keys().copied().collect();
+        }
+        while let Some(id) = self.changed.pop_first() {
             let Some(at) = self.positions.get(&id) else {
                 if self.sent.remove(&id) {
                     forgotten(request, id.topic).partitions.push(id.partition.0);

@@ -90,6 +90,10 @@ impl Clock for ClusterClock {
         Now { wall: *self.plausible_times_at(now).end(), ..now }
     }
 
+    fn mono(&self) -> Mono {
+        self.system.mono()
+    }
+
     fn plausible_times(&self) -> RangeInclusive<Wall> {
         self.plausible_times_at(self.system.now())
     }

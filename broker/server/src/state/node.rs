@@ -60,7 +60,7 @@ impl Node {
     /// The time of the monotonic clock.
     #[must_use]
     pub fn now(&self) -> Mono {
-        self.world.clock.now().mono
+        self.world.clock.mono()
     }
 
     /// The settings of a topic in force on this broker.

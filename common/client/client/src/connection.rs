@@ -184,7 +184,7 @@ impl Connection {
         Box::pin(async move {
             let broker = format!("{host}:{port}");
             let io = |error| ClientError::Io { broker: broker.clone(), error };
-            let after = |limit| world.clock.now().mono.plus(limit);
+            let after = |limit| world.clock.mono().plus(limit);
             let timed_out = |_| Err(io::ErrorKind::TimedOut.into());
             let connecting = world.deadline(after(connect_max), world.network.connect(host, port));
             let mut connection = connecting.await.unwrap_or_else(timed_out).map_err(io)?;
@@ -241,7 +241,7 @@ impl Connection {
         wait: Duration,
     ) -> Result<R::Response, ClientError> {
         let version = self.version::<R>(version_max)?;
-        if let Some((_, login)) = self.renewal.take_if(|(at, _)| *at <= self.world.clock.now().mono) {
+        if let Some((_, login)) = self.renewal.take_if(|(at, _)| *at <= self.world.clock.mono()) {
             self.log_in(&login).await?;
         }
         let frame = self.exchange(request, version, wait).await?;
@@ -314,7 +314,7 @@ impl Connection {
         let frame = encode_request(self.correlation, Some(self.client_id.clone()), version, request)
             .map_err(|error| ClientError::Encode { api: R::KEY.name(), error })?;
         let after = self.timeout + wait;
-        let deadline = self.world.clock.now().mono.plus(after);
+        let deadline = self.world.clock.mono().plus(after);
         let (sink, frames, budget) = (&mut self.sink, &mut self.frames, &self.budget);
         let exchanging = async {
             send_all(&mut **sink, &frame).await?;

@@ -10,14 +10,16 @@ use crate::{
     idle::IdleWait,
     limits::count,
     listener::ListenerContext,
+    outgoing::Outgoing,
     pipeline::Pipeline,
-    send::{close_sink, send_all},
+    send::close_sink,
     upload::{STALL_MAX, body, prompt_body, slow_body},
 };
-use klamm_types::{Bytes, Chunk, SecurityProtocol, Str, chunks_len};
+use klamm_types::{Bytes, Chunk, SecurityProtocol, Str};
 use klamm_world::{BoxFuture, ByteSink, Connection, World};
 use std::{
     future::ready,
+    io,
     net::SocketAddr,
     pin::pin,
     sync::atomic::{AtomicBool, Ordering},
@@ -142,7 +144,7 @@ pub(crate) async fn run(
     let mut running = pin!(pipeline.run(reading, write(&world, connection.sink, &pipeline, counters, peer)));
     if !is_authenticated.load(Ordering::Relaxed) {
         // the limit covers every wait, also that for a client that does not read its responses
-        let login_end = world.clock.now().mono.plus(limits.login.time_max);
+        let login_end = world.clock.mono().plus(limits.login.time_max);
         if world.deadline(login_end, running.as_mut()).await.is_ok() {
             return;
         }
@@ -171,7 +173,7 @@ async fn next_frame(
     if !idle.next_request(frames, pipeline).await? {
         return Ok(None);
     }
-    while let Some(until) = pipeline.paused_until().filter(|until| *until > world.clock.now().mono) {
+    while let Some(until) = pipeline.paused_until().filter(|until| *until > world.clock.mono()) {
         if world.deadline(until, shutdown.wait()).await.is_ok() {
             return Ok(None);
         }
@@ -209,7 +211,7 @@ async fn wait_for_memory(
     limits: &Limits,
     service: &mut dyn Service,
 ) -> Result<Reservation, FrameError> {
-    let (length, deadline) = (frames.read_length().await?, world.clock.now().mono.plus(STALL_MAX));
+    let (length, deadline) = (frames.read_length().await?, world.clock.mono().plus(STALL_MAX));
     let head =
         world.deadline(deadline, frames.read_head()).await.map_err(|_| FrameError::Stalled(STALL_MAX))??;
     let budget = if service.is_from_node(head) { &limits.node_budget } else { &limits.budget };
@@ -223,23 +225,32 @@ async fn write(
     counters: &Counters,
     peer: SocketAddr,
 ) {
-    while let Some(answer) = pipeline.next().await {
-        let mut answer = answer.await;
+    match write_answers(world, Outgoing::new(&mut *sink, counters), pipeline, counters, peer).await {
+        Ok(()) => close_sink(&mut *sink).await,
+        Err(error) => debug!(%peer, %error, "the connection has failed"),
+    }
+}
+
+async fn write_answers(
+    world: &World,
+    mut outgoing: Outgoing<'_>,
+    pipeline: &Pipeline,
+    counters: &Counters,
+    peer: SocketAddr,
+) -> io::Result<()> {
+    let next = || async { Some(pipeline.next().await?.await) };
+    while let Some(mut answer) = outgoing.flush_unless_ready(next()).await? {
         if let Answer::Throttled(inner, pause) = answer {
-            pipeline.pause_until(world.clock.now().mono.plus(pause));
+            pipeline.pause_until(world.clock.mono().plus(pause));
             answer = *inner;
         }
         match answer {
-            Answer::Send(chunks) => {
-                if let Err(error) = send_all(&mut *sink, &chunks).await {
-                    return debug!(%peer, %error, "the connection has failed");
-                }
-                count(&counters.sent_bytes, chunks_len(&chunks) as u64);
-            }
+            Answer::Send(chunks) => outgoing.push(chunks).await?,
             Answer::Nothing | Answer::Throttled(..) => {}
             Answer::SendAndClose(chunks, reason) => {
                 debug!(%peer, %reason, "closing a connection after its last response");
-                let _ = send_all(&mut *sink, &chunks).await; // the client may be gone
+                outgoing.push(chunks).await?;
+                outgoing.flush().await?;
                 world.sleep(LINGER).await;
                 break;
             }
@@ -251,7 +262,7 @@ async fn write(
         }
         pipeline.finish_request();
     }
-    close_sink(&mut *sink).await;
+    outgoing.flush().await
 }
 
 #[cfg(test)]

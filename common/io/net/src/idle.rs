@@ -19,7 +19,7 @@ pub(crate) struct IdleWait<'a> {
 
 impl<'a> IdleWait<'a> {
     pub(crate) fn new(clock: &'a dyn Clock, idle_max: Duration, shutdown: &'a ShutdownSignal) -> Self {
-        let timer_end = clock.now().mono.plus(idle_max);
+        let timer_end = clock.mono().plus(idle_max);
         let timer = clock.sleep_until(timer_end);
 
         Self { clock, idle_max, timer, timer_end, shutdown: Box::pin(shutdown.wait()) }
@@ -32,7 +32,7 @@ impl<'a> IdleWait<'a> {
         frames: &mut FrameReader,
         pipeline: &Pipeline,
     ) -> Result<bool, FrameError> {
-        let deadline = self.clock.now().mono.plus(self.idle_max);
+        let deadline = self.clock.mono().plus(self.idle_max);
         loop {
             let interruption = select(self.shutdown.as_mut(), self.timer.as_mut());
             match select(pin!(frames.read_length()), interruption).await {
@@ -46,7 +46,7 @@ impl<'a> IdleWait<'a> {
             } else if pipeline.is_empty() {
                 return Ok(false);
             } else {
-                self.clock.now().mono.plus(self.idle_max) // the client waits for a response
+                self.clock.mono().plus(self.idle_max) // the client waits for a response
             };
             self.timer = self.clock.sleep_until(self.timer_end);
         }

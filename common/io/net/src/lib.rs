@@ -10,6 +10,7 @@ mod frame;
 mod idle;
 mod limits;
 mod listener;
+mod outgoing;
 mod pipeline;
 mod quota;
 mod read_ahead;

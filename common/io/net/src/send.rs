@@ -2,6 +2,7 @@
 
 use klamm_types::{Chunk, FileSlice, chunks_len};
 use klamm_world::ByteSink;
+use smallvec::SmallVec;
 use std::{
     future::poll_fn,
     io::{self, IoSlice},
@@ -43,7 +44,7 @@ async fn send_each(sink: &mut dyn ByteSink, chunks: &[Chunk]) -> io::Result<()> 
                 rest = &rest[1..];
             }
             Chunk::Bytes(_) => {
-                let mut pieces: Vec<IoSlice<'_>> = rest
+                let mut pieces: SmallVec<[IoSlice<'_>; 8]> = rest
                     .iter()
                     .map_while(|chunk| match chunk {
                         Chunk::Bytes(bytes) => Some(IoSlice::new(bytes)),

@@ -46,7 +46,7 @@ pub(crate) async fn prompt_body(
     world: &World,
     frames: &mut FrameReader,
 ) -> Result<Option<Bytes>, FrameError> {
-    let deadline = world.clock.now().mono.plus(PROMPT_MAX);
+    let deadline = world.clock.mono().plus(PROMPT_MAX);
     while let Ok(advanced) = world.deadline(deadline, frames.advance()).await {
         if let Some(frame) = advanced? {
             return Ok(Some(frame));
@@ -96,6 +96,6 @@ async fn unless_stalled<T>(
     world: &World,
     read: impl Future<Output = Result<T, FrameError>>,
 ) -> Result<T, FrameError> {
-    let deadline = world.clock.now().mono.plus(STALL_MAX);
+    let deadline = world.clock.mono().plus(STALL_MAX);
     world.deadline(deadline, read).await.map_err(|_| FrameError::Stalled(STALL_MAX))?
 }

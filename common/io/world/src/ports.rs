@@ -36,6 +36,10 @@ pub struct World {
 pub trait Clock: Send + Sync {
     /// In a broker the wall time is the last of [`Clock::plausible_times`] (`docs/internals/clocks.md`).
     fn now(&self) -> Now;
+    /// The monotonic part of [`Clock::now`], at a third of its cost.
+    fn mono(&self) -> Mono {
+        self.now().mono
+    }
     /// The wall times that may be right: in a broker, those between its system clock and that of most nodes.
     fn plausible_times(&self) -> RangeInclusive<Wall> {
         let wall = self.now().wall;
@@ -104,7 +108,7 @@ pub struct Timeout;
 
 impl World {
     pub fn sleep(&self, duration: Duration) -> BoxFuture<'static, ()> {
-        self.clock.sleep_until(self.clock.now().mono.plus(duration))
+        self.clock.sleep_until(self.clock.mono().plus(duration))
     }
 
     /// Returns the result of `future`, or [`Timeout`] if `deadline` passes first.

@@ -40,7 +40,10 @@ impl Writer {
     /// Returns the message as chunks.
     #[must_use]
     pub fn finish(mut self) -> Vec<Chunk> {
-        self.cut();
+        // Unlike `cut`, this needs no allocation for sharing the buffer.
+        if !self.buffer.is_empty() {
+            self.chunks.push(Chunk::Bytes(self.buffer.freeze()));
+        }
         self.chunks
     }
 

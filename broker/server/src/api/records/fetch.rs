@@ -5,6 +5,7 @@ use super::{
     empty_batches::omit_empty_batches,
     fetch_racks::{CrossRackRecords, held_until, wait_while_held, way_back},
     fetch_records::load_records,
+    fetch_topics::ResponseTopics,
 };
 use crate::{
     api::call::Call,
@@ -13,7 +14,7 @@ use crate::{
     state::RequiredRole,
 };
 use klamm_partition::{
-    ANY_REPLICA, AbortedRange, FetchClient, FollowerId, Holdback, LocalPartition, PartitionFetch,
+    ANY_REPLICA, AbortedRange, ByShard, FetchClient, FollowerId, Holdback, LocalPartition, PartitionFetch,
     PartitionKey, ReadRequest, ReadResult, Reader, ResponseRoom,
 };
 use klamm_protocol::{
@@ -26,7 +27,7 @@ use klamm_replication::ThrottleEffect;
 use klamm_security::acl::Operation;
 use klamm_storage::Limit;
 use klamm_types::{BrokerEpoch, BrokerId, LeaderEpoch, Offset, PartitionIndex};
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
 /// The first version with the consumer's rack. Such consumers may read from any replica (KIP-392).
 const ANY_REPLICA_FROM: i16 = 11;
@@ -70,7 +71,7 @@ pub async fn handle(call: Arc<Call>, request: FetchRequest) -> FetchResponse {
     let bytes_max = call.limit_fetched_bytes(bytes_max);
     let (session, incremental) = (fetch.session, fetch.incremental);
     let client = client_of(&call, &request);
-    let outcomes = read_enough(&call, &request, &client, fetch, bytes_max).await;
+    let (due, outcomes) = read_enough(&call, &request, &client, fetch, bytes_max).await;
     if call.broker.linger.has_begun() {
         // KafkaJS deadlocks when it gets records from a broker that its metadata no longer lists.
         call.hang_up("the broker is stopping");
@@ -78,11 +79,10 @@ pub async fn handle(call: Arc<Call>, request: FetchRequest) -> FetchResponse {
     count_throttled(&call, &outcomes);
     record_use(&call, &request, &outcomes);
     let mut response = FetchResponse { session_id: session, ..Default::default() };
-    let mut topics: BTreeMap<usize, FetchableTopicResponse> = BTreeMap::new();
-    let mut order: BTreeMap<PartitionKey, usize> = BTreeMap::new();
+    let mut topics = ResponseTopics::default();
     let mut names_leader = false;
     let mut cross_rack = CrossRackRecords::begin(&call, &request, &client);
-    for (DuePartition { key, .. }, outcome) in outcomes {
+    for (DuePartition { key, .. }, outcome) in due.into_iter().zip(outcomes) {
         let (outcome, aborted) = match request.isolation_level {
             READ_COMMITTED => with_aborted(&call, &client, &key, outcome).await,
             _ => (outcome, None),
@@ -108,17 +108,9 @@ pub async fn handle(call: Arc<Call>, request: FetchRequest) -> FetchResponse {
             data.preferred_read_replica = leader.0;
         }
         names_leader |= data.current_leader.leader_id >= 0;
-        let topic = PartitionKey { partition: PartitionIndex(-1), ..key.clone() };
-        let next = order.len();
-        let place = *order.entry(topic).or_insert(next);
-        let topic = topics.entry(place).or_insert_with(|| FetchableTopicResponse {
-            topic: key.name.clone(),
-            topic_id: key.id.0,
-            ..Default::default()
-        });
-        topic.partitions.push(data);
+        topics.push(key, data);
     }
-    response.responses = topics.into_values().collect();
+    response.responses = topics.finish();
     load_records(&call.broker.node.world, &mut response).await;
     if let Some(cross_rack) = cross_rack {
         cross_rack.finish(&call, &request, &mut response).await;
@@ -138,8 +130,8 @@ pub async fn handle(call: Arc<Call>, request: FetchRequest) -> FetchResponse {
 }
 
 /// Counts the bytes for throttled replicas. As in Kafka, this includes replicas that are in sync.
-fn count_throttled(call: &Call, outcomes: &[(DuePartition, Outcome)]) {
-    let read = outcomes.iter().filter_map(|(_, outcome)| outcome.as_ref().ok());
+fn count_throttled(call: &Call, outcomes: &[Outcome]) {
+    let read = outcomes.iter().flatten();
     let bytes =
         read.filter(|read| read.throttled != ThrottleEffect::No).map(|read| u64::from(read.bytes())).sum();
     if bytes > 0 {
@@ -149,13 +141,13 @@ fn count_throttled(call: &Call, outcomes: &[(DuePartition, Outcome)]) {
 
 /// A session reads its quiet partitions too, at each step of its sweep. A standby copies topics whether or not anybody
 /// needs them.
-fn record_use(call: &Call, request: &FetchRequest, outcomes: &[(DuePartition, Outcome)]) {
+fn record_use(call: &Call, request: &FetchRequest, outcomes: &[Outcome]) {
     let is_broker = follower_of(call, request).is_some() || is_peer(call, request);
     if is_broker || call.client_id.starts_with(crate::standby::CLIENT_ID_PREFIX) {
         return;
     }
 
-    for counters in outcomes.iter().filter_map(|(_, outcome)| outcome.as_ref().ok()?.fetched.as_ref()) {
+    for counters in outcomes.iter().flatten().filter_map(|read| read.fetched.as_ref()) {
         counters.record_use(call.arrived);
         counters.record_user(call.client.principal.name());
     }
@@ -270,7 +262,7 @@ async fn read_enough(
     client: &FetchClient,
     fetch: SessionFetch,
     bytes_max: u32,
-) -> Vec<(DuePartition, Outcome)> {
+) -> (Vec<DuePartition>, Vec<Outcome>) {
     let wait = Duration::from_millis(u64::try_from(request.max_wait_ms).unwrap_or(0));
     let deadline = call.arrived.plus(wait);
     let min_bytes = u32::try_from(request.min_bytes).unwrap_or(0).min(bytes_max);
@@ -308,7 +300,7 @@ async fn read_enough(
             }
         };
         if enough || !has_waited && world.deadline(deadline, change).await.is_err() {
-            return due.into_iter().zip(outcomes).collect();
+            return (due, outcomes);
         }
         // a fetch without a session reads all its partitions again
         due = due_again(call, session, &due, &outcomes).unwrap_or(due);
@@ -405,10 +397,10 @@ async fn read_warm(
     let mut outcomes = Vec::new();
     for waits in [false, false, false, true] {
         outcomes = read(call, due, limits, waits).await;
-        let uncached: Vec<_> = outcomes.iter().flatten().filter_map(|read| read.uncached.clone()).collect();
-        if uncached.is_empty() {
+        if outcomes.iter().flatten().all(|read| read.uncached.is_none()) {
             break;
         }
+        let uncached: Vec<_> = outcomes.iter().flatten().filter_map(|read| read.uncached.clone()).collect();
         world.warm(uncached).await;
     }
     outcomes
@@ -422,25 +414,20 @@ async fn read(
     (mut room, limit, client, holdback): (ResponseRoom, Limit, &FetchClient, Holdback),
     waits: bool,
 ) -> Vec<Outcome> {
-    let partitions: Vec<_> = due.iter().map(|due| local_partition(call, &due.key, client)).collect();
-    let mut outcomes: Vec<Outcome> = partitions
-        .iter()
-        .map(|partition| Err(partition.as_ref().err().copied().unwrap_or(ErrorCode::NotLeaderOrFollower)))
-        .collect();
-    let mut by_shard: BTreeMap<usize, Vec<(usize, ReadRequest)>> = BTreeMap::new();
-    let mut shards = Vec::new();
-    for (slot, partition) in partitions.iter().enumerate() {
+    let mut outcomes: Vec<Outcome> = Vec::with_capacity(due.len());
+    let mut by_shard = ByShard::default();
+    for (slot, DuePartition { key, fetch, interest }) in due.iter().enumerate() {
+        let partition = local_partition(call, key, client);
+        // The error of a local partition stays if its log thread does not answer.
+        outcomes.push(Err(partition.err().unwrap_or(ErrorCode::NotLeaderOrFollower)));
+
         let Ok(partition) = partition else { continue };
-        if !by_shard.contains_key(&partition.shard) {
-            shards.push(partition.shard);
-        }
-        let DuePartition { fetch, interest, .. } = &due[slot];
         let (fetch, client, interest) = (fetch.clone(), client.clone(), Some(Arc::clone(interest)));
         let item = ReadRequest { partition: partition.id, fetch, limit, client, holdback, interest, waits };
-        by_shard.entry(partition.shard).or_default().push((slot, item));
+        by_shard.push(partition.shard, (slot, item));
     }
-    for shard in shards {
-        let items = by_shard.remove(&shard).unwrap_or_default();
+
+    for (shard, items) in by_shard {
         if !matches!(client, FetchClient::Follower(_)) && call.broker.shards.is_opening() {
             let ids = items.iter().map(|(_, item)| item.partition).collect();
             Box::pin(call.broker.shards.open_in_steps(shard, ids)).await;
@@ -448,17 +435,19 @@ async fn read(
 
         let results = call.broker.shards.get(shard).ask_quick(move |shard| shard.read_all(items, room)).await;
         let results = match (results, client) {
-            (None, FetchClient::Follower(_)) => read_through_gates(call, due, &partitions, shard, room),
+            (None, FetchClient::Follower(_)) => read_through_gates(call, due, client, shard, room),
             (results, _) => results.unwrap_or_default(),
         };
 
         for (slot, outcome) in results {
-            match (&outcome, &partitions[slot]) {
-                (Ok(read), _) => room.take(read.counted_bytes()),
-                (Err(ErrorCode::OffsetMovedToTieredStorage), Ok(partition)) => {
-                    call.broker.bucket.check_head_for_follower(partition.id);
+            match &outcome {
+                Ok(read) => room.take(read.counted_bytes()),
+                Err(ErrorCode::OffsetMovedToTieredStorage) => {
+                    if let Ok(partition) = local_partition(call, &due[slot].key, client) {
+                        call.broker.bucket.check_head_for_follower(partition.id);
+                    }
                 }
-                (Err(_), _) => {}
+                Err(_) => {}
             }
             outcomes[slot] = outcome;
         }
@@ -470,17 +459,17 @@ async fn read(
 fn read_through_gates(
     call: &Call,
     due: &[DuePartition],
-    partitions: &[Result<LocalPartition, ErrorCode>],
+    client: &FetchClient,
     shard: usize,
     mut room: ResponseRoom,
 ) -> Vec<(usize, Outcome)> {
     let mut results = Vec::new();
-    for (slot, partition) in partitions.iter().enumerate() {
-        if let Ok(partition) = partition
+    for (slot, DuePartition { key, fetch, .. }) in due.iter().enumerate() {
+        if let Ok(partition) = local_partition(call, key, client)
             && partition.shard == shard
             && room.left_bytes() > 0
             && let Some((placement, _)) = call.broker.shards.dirs().placement(partition.id)
-            && let Some(read) = placement.gate.read(call.broker.node.world.disk.as_ref(), &due[slot].fetch)
+            && let Some(read) = placement.gate.read(call.broker.node.world.disk.as_ref(), fetch)
         {
             room.take(read.counted_bytes());
             results.push((slot, Ok(read)));

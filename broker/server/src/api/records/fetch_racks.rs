@@ -6,6 +6,7 @@ use klamm_evidence::ClientActivity;
 use klamm_partition::{FetchClient, PartitionKey, RackPath, ReadResult, TopicCounters, Watch};
 use klamm_protocol::{FetchRequest, FetchResponse};
 use klamm_types::{BrokerId, Mono};
+use smallvec::SmallVec;
 use std::{sync::Arc, time::Duration};
 
 /// Each append wakes a fetch, also while it may take no records. This limits the reads that find nothing to send.
@@ -50,7 +51,7 @@ pub(super) fn way_back(call: &Call, request: &FetchRequest, key: &PartitionKey) 
 /// The records of a response that leave this broker's rack, or may.
 pub(super) struct CrossRackRecords {
     path: RackPath,
-    by_partition: Vec<(Arc<TopicCounters>, u32)>,
+    by_partition: SmallVec<[(Arc<TopicCounters>, u32); 1]>,
 }
 
 impl CrossRackRecords {
@@ -70,7 +71,7 @@ impl CrossRackRecords {
             _ => RackPath::Consumer,
         };
 
-        Some(Self { path, by_partition: Vec::new() })
+        Some(Self { path, by_partition: SmallVec::new() })
     }
 
     pub(super) fn add(&mut self, read: &ReadResult) {

@@ -7,6 +7,7 @@ pub mod delete_records;
 pub mod fetch;
 mod fetch_racks;
 mod fetch_records;
+mod fetch_topics;
 pub mod list_offsets;
 pub mod offset_for_leader_epoch;
 pub mod produce;

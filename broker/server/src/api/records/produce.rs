@@ -123,12 +123,13 @@ fn submit(
     activity: &mut ProduceActivity,
 ) -> PendingProduce {
     let timeline = trace.as_ref().map(|trace| Arc::clone(&trace.timeline));
-    let pending = PendingProduce::new(partitions(request).count()).with_timeline(timeline);
-    let mut batches = VecDeque::new();
+    let count = partitions(request).count();
+    let pending = PendingProduce::new(count).with_timeline(timeline);
+    let mut batches = VecDeque::with_capacity(count);
     let transaction = match ProduceTransaction::of(call, request) {
         Ok(transaction) => transaction,
         Err(code) => {
-            (0..partitions(request).count()).for_each(|slot| pending.complete(slot, Err(code.into())));
+            (0..count).for_each(|slot| pending.complete(slot, Err(code.into())));
             return pending;
         }
     };

@@ -12,6 +12,7 @@ use klamm_protocol::{
 };
 use klamm_records::{Batch, BatchHeader, Compression, HEADER_BYTES, compress};
 use klamm_types::{TopicId, Wall};
+use smallvec::SmallVec;
 
 /// Smaller batches gain little from compression. The maximum is the default `batch.size` of Java's producer.
 const SAMPLE_BYTES_MIN: usize = 2048;
@@ -30,7 +31,7 @@ const LIBRDKAFKA_TIMEOUT_MILLIS: u64 = 300_000;
 pub(super) struct ProduceActivity {
     sum: ClientActivity,
     /// In the order of their slots.
-    batches: Vec<SentBatch>,
+    batches: SmallVec<[SentBatch; 1]>,
     /// The index of each batch that may be beyond the retention, with its largest timestamp.
     old_batches: Vec<(usize, Wall, Expiry)>,
 }
@@ -64,7 +65,7 @@ impl ProduceActivity {
         let connections = call.connection.produces.begin().into();
         let sum = ClientActivity { connections, ..ClientActivity::default() };
 
-        Self { sum, batches: Vec::new(), old_batches: Vec::new() }
+        Self { sum, batches: SmallVec::new(), old_batches: Vec::new() }
     }
 
     /// `acks` is −1, 0 or 1.

@@ -16,19 +16,15 @@ use super::{
 use crate::{registry, state::Broker};
 use klamm_net::Reservation;
 use klamm_partition::{
-    LocalPartition, PendingProduce, ProduceError, ProduceItem, ProduceWork, TransactionGuard,
+    ByShard, LocalPartition, PendingProduce, ProduceError, ProduceItem, ProduceWork, TransactionGuard,
 };
 use klamm_protocol::ErrorCode;
 use klamm_records::{DecodeLimits, Decoder, InvalidBatch, ValidatedBatch};
 use klamm_registry_server::BatchContract;
 use klamm_storage::Origin;
 use klamm_types::{LeaderEpoch, Wall};
-use std::{
-    cell::RefCell,
-    collections::{BTreeMap, VecDeque},
-    ops::RangeInclusive,
-    sync::Arc,
-};
+use smallvec::SmallVec;
+use std::{cell::RefCell, collections::VecDeque, ops::RangeInclusive, sync::Arc};
 
 /// The limits on a connection's task. They also bound the memory that the decoder of each runtime thread keeps.
 const SHORT_LIMITS: DecodeLimits = DecodeLimits { records_bytes: 2 << 20, memory_bytes: 4 << 20 };
@@ -57,6 +53,8 @@ struct CheckedBatch {
     is_recompressed: bool,
     guard: Option<TransactionGuard>,
 }
+
+type CheckedBatches = SmallVec<[CheckedBatch; 1]>;
 
 /// The steps in the module's documentation.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -91,8 +89,8 @@ impl Turn {
         times: &RangeInclusive<Wall>,
         decoder: &mut Decoder,
         limits: DecodeLimits,
-    ) -> Vec<CheckedBatch> {
-        let (mut checked, mut work) = (Vec::with_capacity(batches.len()), 0);
+    ) -> CheckedBatches {
+        let (mut checked, mut work) = (SmallVec::with_capacity(batches.len()), 0);
         let now = *times.end();
         while work < self.work_max()
             && let Some(UncheckedBatch { slot, local, batch, rules, guard }) = batches.front_mut()
@@ -228,26 +226,23 @@ impl Submission {
     }
 
     /// Returns the log threads that got batches.
-    fn append(&self, broker: &Broker, checked: Vec<CheckedBatch>) -> Vec<usize> {
-        let mut by_shard: BTreeMap<usize, (Vec<ProduceItem>, usize)> = BTreeMap::new();
+    fn append(&self, broker: &Broker, checked: CheckedBatches) -> SmallVec<[usize; 2]> {
+        let mut by_shard = ByShard::default();
         for CheckedBatch { slot, local, result, guard, .. } in checked {
             match result {
                 Ok(batch) => {
-                    let (items, bytes) = by_shard.entry(local.shard).or_default();
-                    *bytes += batch.batch().bytes().len();
-                    items.push(ProduceItem {
-                        slot,
-                        partition: local.id,
-                        epoch: LeaderEpoch::NONE,
-                        batch,
-                        guard,
-                    });
+                    let item =
+                        ProduceItem { slot, partition: local.id, epoch: LeaderEpoch::NONE, batch, guard };
+                    by_shard.push(local.shard, item);
                 }
                 Err(error) => self.pending.complete(slot, Err(error.into())),
             }
         }
-        let shards = by_shard.keys().copied().collect();
-        for (shard, (items, bytes)) in by_shard {
+
+        let mut shards = SmallVec::new();
+        for (shard, items) in by_shard {
+            shards.push(shard);
+            let bytes = items.iter().map(|item| item.batch.batch().bytes().len()).sum();
             let work = ProduceWork {
                 items,
                 origin: Origin::Client,

@@ -15,7 +15,11 @@ impl Default for RealClock {
 impl Clock for RealClock {
     fn now(&self) -> Now {
         let wall = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or(Duration::ZERO);
-        Now { mono: Mono(self.0.elapsed().as_nanos() as u64), wall: Wall(wall.as_millis() as i64) }
+        Now { mono: self.mono(), wall: Wall(wall.as_millis() as i64) }
+    }
+
+    fn mono(&self) -> Mono {
+        Mono(self.0.elapsed().as_nanos() as u64)
     }
 
     fn sleep_until(&self, deadline: Mono) -> BoxFuture<'static, ()> {
