@@ -2,12 +2,14 @@
 
 import collections
 import random
+import sys
 import threading
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 from http.client import HTTPConnection, HTTPMessage
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from typing import Any
 
 from harness.servers import Seaweed
 
@@ -26,6 +28,11 @@ class FarStore(ThreadingHTTPServer):
         self.lock = threading.Lock()
         self.statuses: collections.Counter[int] = collections.Counter()
         self.methods: collections.Counter[str] = collections.Counter()
+
+    def handle_error(self, request: Any, client_address: Any) -> None:
+        # A broker closes the connection of a request that it has given up.
+        if not isinstance(sys.exception(), ConnectionError):
+            super().handle_error(request, client_address)
 
 
 class Forwarder(BaseHTTPRequestHandler):

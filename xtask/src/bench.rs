@@ -31,9 +31,9 @@ pub struct Args {
     out: PathBuf,
     /// Phases: start peak fixed recovery compaction tls java compressed cold scrub transactions
     /// second_member share many_connections, and with three brokers failover fixed3s fencings partitions3 transactions3
-    /// production many_partitions (default: all).
+    /// production counts many_partitions (default: all).
     /// `capacity` measures the work of one core, and can be followed by rows: small idempotent consumers partitions
-    /// medium read large fanout replicated latency.
+    /// medium read large fanout replicated latency production production-wide fsync fsync-wide.
     /// `registry`, `console`, `connect`, `bucket` and `standby`, each alone, measure that part. `all` measures all
     phases: Vec<String>,
     #[command(flatten)]
