@@ -16,11 +16,12 @@ data:
     log.dirs: "/var/lib/klamm/data"
     node.id: "0"
     process.roles: "broker,controller"
+    replica.selector.class: "org.apache.kafka.common.replica.RackAwareReplicaSelector"
 kind: ConfigMap
 metadata:
   annotations:
     klamm.dev/accepted: "{\"spec\":{\"config\":{\"auto.create.topics.enable\":true},\"pools\":[{\"name\":\"brokers\",\"replicas\":1}],\"version\":\"0.1.0\"},\"spread\":true,\"version\":\"0.1.0\"}"
-    klamm.dev/hash: cbebee077d1a00f7
+    klamm.dev/hash: 74710d481ec6ece2
     klamm.dev/operator: klamm-system
   labels:
     app.kubernetes.io/component: broker

@@ -6,13 +6,14 @@ data:
     bootstrap.servers=b\:9093
     config.providers=klammpod,klammsecrets,klammuser
     config.providers.klammpod.class=org.apache.kafka.common.config.provider.EnvVarConfigProvider
-    config.providers.klammpod.param.allowlist.pattern=KLAMM_POD_IP
+    config.providers.klammpod.param.allowlist.pattern=KLAMM_POD_IP|KLAMM_RACK
     config.providers.klammsecrets.class=org.apache.kafka.common.config.provider.DirectoryConfigProvider
     config.providers.klammsecrets.param.allowed.paths=/run/klamm/secrets
     config.providers.klammuser.class=org.apache.kafka.common.config.provider.FileConfigProvider
     config.providers.klammuser.param.allowed.paths=/run/klamm/user
     config.storage.topic=orders-connect-native-configs
     consumer.bootstrap.servers=b\:9093
+    consumer.client.rack=${klammpod\:KLAMM_RACK}
     consumer.sasl.jaas.config=${klammuser\:/run/klamm/user/client.properties\:sasl.jaas.config}
     consumer.session.timeout.ms=10000
     group.id=orders-connect-native
@@ -33,7 +34,7 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    klamm.dev/hash: 79f42657fb2fe80a
+    klamm.dev/hash: abe8c82b5e2f0908
   labels:
     app.kubernetes.io/component: connect-native
     app.kubernetes.io/instance: orders

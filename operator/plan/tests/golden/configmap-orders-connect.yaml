@@ -27,13 +27,16 @@ data:
     admin.bootstrap.servers=b\:9093
     admin.sasl.jaas.config=${klammuser\:/run/klamm/user/client.properties\:sasl.jaas.config}
     bootstrap.servers=b\:9093
-    config.providers=klammsecrets,klammuser
+    config.providers=klammpod,klammsecrets,klammuser
+    config.providers.klammpod.class=org.apache.kafka.common.config.provider.EnvVarConfigProvider
+    config.providers.klammpod.param.allowlist.pattern=KLAMM_RACK
     config.providers.klammsecrets.class=org.apache.kafka.common.config.provider.DirectoryConfigProvider
     config.providers.klammsecrets.param.allowed.paths=/run/klamm/secrets
     config.providers.klammuser.class=org.apache.kafka.common.config.provider.FileConfigProvider
     config.providers.klammuser.param.allowed.paths=/run/klamm/user
     config.storage.topic=orders-connect-configs
     consumer.bootstrap.servers=b\:9093
+    consumer.client.rack=${klammpod\:KLAMM_RACK}
     consumer.sasl.jaas.config=${klammuser\:/run/klamm/user/client.properties\:sasl.jaas.config}
     consumer.session.timeout.ms=10000
     group.id=orders-connect
@@ -53,7 +56,7 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    klamm.dev/hash: 2f9063fbdef1fd5b
+    klamm.dev/hash: f639da23476f30a4
   labels:
     app.kubernetes.io/component: connect
     app.kubernetes.io/instance: orders

@@ -2,7 +2,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    klamm.dev/hash: 259a9f5bf03544c9
+    klamm.dev/hash: 4eb649172970ef67
   labels:
     app.kubernetes.io/component: connect-native
     app.kubernetes.io/instance: orders
@@ -30,7 +30,7 @@ spec:
   template:
     metadata:
       annotations:
-        klamm.dev/config-hash: cd12b50ae342c804
+        klamm.dev/config-hash: 26d1c3b9b9c29856
       labels:
         app.kubernetes.io/component: connect-native
         app.kubernetes.io/instance: orders
@@ -45,6 +45,10 @@ spec:
           valueFrom:
             fieldRef:
               fieldPath: status.podIP
+        - name: KLAMM_RACK
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.labels['topology.kubernetes.io/zone']
         image: r/klamm-worker:0.1.0
         livenessProbe:
           failureThreshold: 6

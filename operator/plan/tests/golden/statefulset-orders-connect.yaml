@@ -2,7 +2,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    klamm.dev/hash: 8e82f9311d1fa3e0
+    klamm.dev/hash: 896f3a376ec2e794
   labels:
     app.kubernetes.io/component: connect
     app.kubernetes.io/instance: orders
@@ -30,7 +30,7 @@ spec:
   template:
     metadata:
       annotations:
-        klamm.dev/config-hash: caedb0255b938337
+        klamm.dev/config-hash: 54879582a0effb86
       labels:
         app.kubernetes.io/component: connect
         app.kubernetes.io/instance: orders
@@ -40,7 +40,12 @@ spec:
     spec:
       automountServiceAccountToken: false
       containers:
-      - image: r/klamm-connect:0.1.0
+      - env:
+        - name: KLAMM_RACK
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.labels['topology.kubernetes.io/zone']
+        image: r/klamm-connect:0.1.0
         livenessProbe:
           failureThreshold: 6
           httpGet:
