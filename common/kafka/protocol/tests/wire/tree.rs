@@ -50,7 +50,7 @@ impl Parser<'_> {
             return self.list("]");
         }
         if self.eat("{") {
-            self.list("}"); // only unknown tagged fields are in a map, and the samples have none
+            self.list("}"); // only tagged fields that the codec does not know are in a map, such as Klamm's own
             return Tree::Nothing;
         }
         let word = self.word();
@@ -80,8 +80,10 @@ impl Parser<'_> {
     fn list(&mut self, end: &str) -> Tree {
         let mut list = Vec::new();
         while !self.eat(end) {
+            let before = self.rest.len();
             list.push(self.value());
-            self.eat(", ");
+            let _ = self.eat(", ") || self.eat(": ");
+            assert!(self.rest.len() < before, "not understood: {}", self.rest);
         }
         if list.is_empty() { Tree::Nothing } else { Tree::List(list) }
     }
