@@ -15,7 +15,9 @@ fn encode(metrics: &Metrics) -> String {
         expired: 2,
     };
     let lags = GroupLags { topics: vec![lag], omitted: 0 };
-    let traffic = BTreeMap::from([("orders".to_owned(), klamm_evidence::TopicTraffic::default())]);
+    let mut orders = klamm_evidence::TopicTraffic::default();
+    orders.cross_rack.follower = 5;
+    let traffic = BTreeMap::from([("orders".to_owned(), orders)]);
     metrics.compaction.set_held_back([klamm_types::BrokerId(2)].into_iter());
     metrics.machine.set_free_bytes("/data".as_ref(), 9);
     metrics.machine.record_sync("/data".as_ref(), Duration::ZERO);

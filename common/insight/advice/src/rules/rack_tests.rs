@@ -67,7 +67,7 @@ fn a_small_topic_saves_only_beside_a_large_one() {
 
     let none = CrossRackBytes::default();
     assert!(advice_beside(CrossRackBytes { follower: 90 * MIB, ..none }).ends_with("do so too."));
-    assert!(advice_beside(CrossRackBytes { bucket: 90 * MIB, ..none }).ends_with("transport=bucket."));
+    assert!(advice_beside(CrossRackBytes { bucket: 90 * MIB, ..none }).ends_with("transport=bucket`."));
 }
 
 #[test]
