@@ -53,7 +53,8 @@ def ready_bucket(seaweed, name):
 
 def create(cluster, name, config=None, replicas=REPLICAS):
     admin = cluster.admin()
-    admin.create_topics([NewTopic(name, len(replicas), replica_assignment=replicas, config=config or {})])[name].result()
+    topic = NewTopic(name, len(replicas), replica_assignment=replicas, config=config or {})
+    admin.create_topics([topic])[name].result()
 
 
 def set_transport(cluster, topic, transport):
