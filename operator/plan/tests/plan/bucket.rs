@@ -1,4 +1,4 @@
-//! `spec.bucket` and `spec.restoreFrom`.
+//! `spec.bucket`, `spec.restoreFrom` and `spec.replicationBucket`.
 
 use crate::fake::{FakeCluster, THREE};
 use klamm_plan::{
@@ -65,6 +65,17 @@ fn brokers_get_the_settings_and_secrets_that_they_do_not_wait_for() {
 }
 
 #[test]
+fn the_replication_bucket_has_its_own_settings() {
+    let fake = started(json!({"replicationBucket": bucket("s3://transit")}));
+    let cluster = effective_spec(&fake.observed.cluster, None, &fake.observed.defaults).unwrap();
+    let settings = &cluster.pools[0].settings[&BrokerId(0)];
+
+    assert_eq!(settings["klamm.replication.bucket.url"], "s3://transit");
+    assert_eq!(settings["klamm.replication.bucket.credentials.dir"], "/run/klamm/replication-bucket");
+    assert!(!settings.contains_key("klamm.bucket.url"));
+}
+
+#[test]
 fn wrong_fields_are_refused_without_their_text() {
     for (spec, expected) in [
         (json!({"bucket": bucket("s3://id:hunter2@acme")}), "spec.bucket.url must have no keys"),
@@ -73,6 +84,7 @@ fn wrong_fields_are_refused_without_their_text() {
         (json!({"bucket": bucket("file:///var/lib/klamm/lake")}), "a broker's own volume"),
         (json!({"restoreFrom": bucket("acme/orders")}), "spec.restoreFrom.url must begin with s3://"),
         (json!({"bucket": bucket("s3://a/b/"), "restoreFrom": bucket("s3://a/b")}), "choose another prefix"),
+        (json!({"bucket": bucket("s3://a"), "replicationBucket": bucket("s3://a/")}), "without versioning"),
         (json!({"config": {"klamm.restore.url": "s3://a"}}), "use spec.restoreFrom instead"),
     ] {
         let (status, _, message) = started(spec).condition("Stalled");

@@ -116,6 +116,28 @@ fn pools_match_the_golden_files() {
 }
 
 #[test]
+fn running_workers_get_their_zone_with_their_next_change() {
+    let has_zone =
+        |observed: &Observed| object(observed, Kind::StatefulSet).to_string().contains("KLAMM_RACK");
+
+    // An own image gets no zone, which leaves the same workers as an older operator.
+    let image = "r/klamm-connect:0.1.0";
+    let mut observed = pool(json!({"replicas": 1, "image": image}));
+    settle(&mut observed);
+    let running = object(&observed, Kind::StatefulSet)["spec"]["template"].clone();
+    assert!(!has_zone(&observed));
+
+    observed.cluster.spec.connect = from_value(json!({"replicas": 2})).unwrap();
+    settle(&mut observed);
+    assert_eq!(object(&observed, Kind::StatefulSet)["spec"]["template"], running);
+
+    observed.cluster.spec.connect =
+        from_value(json!({"replicas": 2, "config": {"offset.flush.timeout.ms": 9000}})).unwrap();
+    settle(&mut observed);
+    assert!(has_zone(&observed));
+}
+
+#[test]
 fn a_second_pool_changes_only_the_permissions_of_the_first() {
     let mut observed = Observed { connectors: Some(vec![placed(Java)]), ..pool(json!({})) };
     settle(&mut observed);
