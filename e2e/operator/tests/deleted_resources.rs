@@ -75,6 +75,7 @@ fn clients_that_move_no_records_keep_their_topics() -> Result<()> {
         let wait = async {
             space.kubectl("delete ktp --all", "").await?;
             space.kubectl("delete kus removed", "").await?;
+            removed.wait_refused("topics list", "authentic").await?;
             poll::until("all deletions are listed", async || {
                 Ok(listed("time").await?.split(' ').count() == 4)
             })
