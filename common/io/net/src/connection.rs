@@ -238,8 +238,13 @@ async fn write_answers(
     counters: &Counters,
     peer: SocketAddr,
 ) -> io::Result<()> {
-    let next = || async { Some(pipeline.next().await?.await) };
-    while let Some(mut answer) = outgoing.flush_unless_ready(next()).await? {
+    loop {
+        if !pipeline.has_next() {
+            outgoing.flush().await?;
+        }
+        let Some(answer) = pipeline.next().await else { break };
+
+        let mut answer = outgoing.flush_unless_ready(answer).await?;
         if let Answer::Throttled(inner, pause) = answer {
             pipeline.pause_until(world.clock.mono().plus(pause));
             answer = *inner;

@@ -53,6 +53,10 @@ impl Pipeline {
         state.answers.push_back(answer);
     }
 
+    pub(crate) fn has_next(&self) -> bool {
+        !self.state().answers.is_empty()
+    }
+
     /// Returns the next answer, or `None` after the last one of the connection. Called by the writing half.
     pub(crate) async fn next(&self) -> Option<PendingAnswer> {
         poll_fn(|_| {

@@ -5,7 +5,8 @@ use klamm_protocol::{FetchResponse, Records};
 use klamm_types::{Bytes, Chunk, FileSlice};
 use klamm_world::World;
 
-/// The most bytes of a response that are copied. No budget counts them, but a connection writes one response at a time.
+/// The most bytes of a response that are copied. No budget counts them, but a connection has only one large response
+/// at a time.
 const COPIED_BYTES_MAX: u32 = 64 << 10;
 
 /// Copies small ranges into the response, and loads the others into the page cache.
