@@ -121,8 +121,8 @@ fn running_workers_get_their_zone_with_their_next_change() {
         |observed: &Observed| object(observed, Kind::StatefulSet).to_string().contains("KLAMM_RACK");
 
     // An own image gets no zone, which leaves the same workers as an older operator.
-    let image = "r/klamm-connect:0.1.0";
-    let mut observed = pool(json!({"replicas": 1, "image": image}));
+    let (image, config) = ("r/klamm-connect:0.1.0", json!({"plugin.discovery": "service_load"}));
+    let mut observed = pool(json!({"replicas": 1, "image": image, "config": config}));
     settle(&mut observed);
     let running = object(&observed, Kind::StatefulSet)["spec"]["template"].clone();
     assert!(!has_zone(&observed));
