@@ -176,7 +176,7 @@ impl Shard {
             };
             let result = partition.and_then(|partition| {
                 if let Some(interest) = &item.interest {
-                    interest.set_has_consumers(item.fetch.has_consumers);
+                    interest.set_has_consumers(item.fetch.has_consumers || partition.has_redirected(now));
                     partition.watch(interest);
                 }
                 partition.read_for_fetch(now, &item, room)

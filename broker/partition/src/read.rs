@@ -1,17 +1,23 @@
 //! Reads of a partition for consumers and followers.
 
-use super::{AbortedRange, ArchivedRange, Partition, ResponseRoom, TopicCounters, watch::Interest};
+use super::{
+    AbortedRange, ArchivedRange, Partition, ResponseRoom, TopicCounters,
+    watch::{Interest, PartitionEvent},
+};
 use crate::mutants;
 use klamm_protocol::{ErrorCode, fetch_response::EpochEndOffset};
 use klamm_records::HEADER_BYTES;
 use klamm_replication::{EpochEnd, Event, ThrottleEffect};
 use klamm_storage::Limit;
 use klamm_types::{BrokerEpoch, BrokerId, Chunk, FileSlice, LeaderEpoch, Now, Offset, TopicIdPartition};
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 /// The replica id of tools and brokers that read from any replica, up to the end of its log. Apache Kafka answers their
 /// fetches up to its high watermark.
 pub const ANY_REPLICA: i32 = -2;
+
+/// The time that a consumer may take from the leader to a follower, and the follower to report it.
+const REDIRECT_NOTICE: Duration = Duration::from_secs(10);
 
 /// The part of a fetch request for one partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -203,6 +209,11 @@ impl Partition {
         result
     }
 
+    /// Returns true if a follower may have a consumer that its waiting fetch does not mention yet.
+    pub(super) fn has_redirected(&self, now: Now) -> bool {
+        self.last_redirect.is_some_and(|last| now.mono.since(last) < REDIRECT_NOTICE)
+    }
+
     /// Corrects the consumed bytes for a reader that sends only a part of what it has just read.
     pub fn correct_consumed_bytes(&mut self, read: u32, sent: u32) {
         let consumed = &mut self.traffic.window.consumed;
@@ -230,6 +241,8 @@ impl Partition {
         if let FetchClient::Consumer { same_rack } = &item.client
             && let Some(preferred) = self.replica.nearest(same_rack, fetch.offset)
         {
+            self.last_redirect = Some(now.mono);
+            self.watchers.notify(PartitionEvent::ConsumerRedirected);
             return Ok(ReadResult { preferred: Some(preferred), ..nothing });
         }
         if let Some(diverging) = self.diverging(fetch) {

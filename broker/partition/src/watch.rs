@@ -121,7 +121,7 @@ pub struct Interest {
     reader: Reader,
     /// True while the watch has the partition among its marked ones, so that it is there only once.
     marked: AtomicBool,
-    /// [`PartitionFetch::has_consumers`](crate::PartitionFetch) of the last read. Only the log thread uses it.
+    /// At the last read, consumers read from this follower, or were on their way to it.
     has_consumers: AtomicBool,
 }
 
@@ -137,6 +137,12 @@ impl Interest {
             marked,
             has_consumers: AtomicBool::new(false),
         })
+    }
+
+    /// Returns true if the follower needs each new high watermark at once.
+    #[must_use]
+    pub fn has_consumers(&self) -> bool {
+        self.has_consumers.load(Ordering::Relaxed)
     }
 
     pub(crate) fn set_has_consumers(&self, has_consumers: bool) {
@@ -179,6 +185,8 @@ pub enum PartitionEvent {
     LowWatermarkMoved,
     /// A follower outside of the ISR may join it. Only a read of its fetch finds out, even if it has no new records.
     FollowerMayJoin,
+    /// The leader has sent a consumer to a follower, which may lack the high watermark.
+    ConsumerRedirected,
     /// This broker does not lead the partition any more, or leads it in another epoch.
     LeadershipEnded,
 }
@@ -213,17 +221,21 @@ impl Watchers {
                 | (PartitionEvent::LeadershipEnded, _) => interest.mark(true),
                 (_, Reader::Deleter)
                 | (PartitionEvent::LowWatermarkMoved, _)
-                | (PartitionEvent::Appended | PartitionEvent::FollowerMayJoin, Reader::Consumer) => {}
+                | (
+                    PartitionEvent::Appended
+                    | PartitionEvent::FollowerMayJoin
+                    | PartitionEvent::ConsumerRedirected,
+                    Reader::Consumer,
+                ) => {}
                 (
                     PartitionEvent::Appended
                     | PartitionEvent::RecordsDeleted
-                    | PartitionEvent::FollowerMayJoin,
+                    | PartitionEvent::FollowerMayJoin
+                    | PartitionEvent::ConsumerRedirected,
                     Reader::Follower,
                 )
                 | (PartitionEvent::Committed, Reader::Consumer) => interest.mark(true),
-                (PartitionEvent::Committed, Reader::Follower) => {
-                    interest.mark(interest.has_consumers.load(Ordering::Relaxed))
-                }
+                (PartitionEvent::Committed, Reader::Follower) => interest.mark(interest.has_consumers()),
                 (PartitionEvent::RecordsDeleted, Reader::Consumer) | (PartitionEvent::LogStartMoved, _) => {
                     interest.mark(false)
                 }

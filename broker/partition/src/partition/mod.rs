@@ -58,6 +58,8 @@ pub struct Partition {
     pub(super) watchers: Watchers,
     /// A follower forgets it after some time.
     pub(super) last_consumer_fetch: Option<Mono>,
+    /// When the leader last sent a consumer to a follower.
+    pub(super) last_redirect: Option<Mono>,
     /// The DeleteRecords requests that wait for followers.
     pub(super) deleters: Watchers,
     drained: Vec<oneshot::Sender<()>>,
@@ -103,6 +105,7 @@ impl Partition {
             effects: Vec::new(),
             watchers: Watchers::default(),
             last_consumer_fetch: None,
+            last_redirect: None,
             deleters: Watchers::default(),
             drained: Vec::new(),
             traced: UncommittedBatches::default(),

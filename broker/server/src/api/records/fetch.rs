@@ -350,9 +350,9 @@ fn has_new_offsets(
 
     let sessions = call.broker.fetches.sessions();
     let mut read = due.iter().zip(outcomes).filter_map(|(due, outcome)| Some((due, outcome.as_ref().ok()?)));
-    read.any(|(DuePartition { key, fetch, .. }, read)| {
+    read.any(|(DuePartition { key, interest, .. }, read)| {
         sessions.lacks_log_start(session, key, read.log_start)
-            || fetch.has_consumers && sessions.lacks_high_watermark(session, key, read.high_watermark)
+            || interest.has_consumers() && sessions.lacks_high_watermark(session, key, read.high_watermark)
     })
 }
 
