@@ -19,8 +19,10 @@ use crate::{
     invariants::{Invariants, Promise},
 };
 use klamm_metadata::Partition;
-use klamm_protocol::{CreateTopicsRequest, create_topics_request::CreatableTopic};
-use klamm_replication::transit;
+use klamm_protocol::{
+    CreateTopicsRequest,
+    create_topics_request::{CreatableTopic, CreatableTopicConfig},
+};
 use klamm_world::World;
 use std::{path::Path, sync::Arc, time::Duration};
 use writers::{TOPIC, Writers};
@@ -56,15 +58,12 @@ enum GreyFault {
 impl GreyFault {
     /// The longest time for which a partition may accept no writes.
     fn bound(self, layout: &Layout) -> Duration {
-        let direct = Duration::from_secs(match self {
+        Duration::from_secs(match self {
             Self::SlowDisk(_) => 20,
             // the controller cannot tell a broker that it does not hear from a paused one, and waits for its session
             Self::OneWay | Self::Deaf if layout.settings != SHORT_SESSIONS => 17,
             _ => 8,
-        });
-
-        // A bucket delays the last write before the fault, the notice of a silent follower, and the first write after it.
-        if layout.transit_latency.is_some() { direct + transit::DELAY_MAX * 3 } else { direct }
+        })
     }
 
     /// Records with `acks=1` cannot leave a leader whose links are cut.
@@ -149,8 +148,14 @@ impl GreyCluster {
 
     /// The writers notice if this fails.
     async fn create_topic(&self, name: &'static str, num_partitions: i32) {
-        let topic =
+        let mut topic =
             CreatableTopic { name: name.into(), num_partitions, replication_factor: 3, ..Default::default() };
+        if self.cluster.layout.transit_latency.is_some() {
+            // The writers could not tell a bucket's delay from a slow disk. The workload's topic takes the bucket.
+            let (name, value) = ("klamm.replication.transport".into(), Some("direct".into()));
+            topic.configs.push(CreatableTopicConfig { name, value });
+        }
+
         let request = CreateTopicsRequest { topics: vec![topic], timeout_ms: 10_000, validate_only: false };
 
         if let Ok(mut client) = Client::connect_to_any(&self.world, &self.cluster.names()).await {
