@@ -92,6 +92,9 @@ class Benchmark:
             compiler_cores = (server.compiler_cpu_s() - before) / (time.monotonic() - began)
 
         batches = result.consumed if load.consumers else result.produced
+        if load.consumers and load.producers:
+            # The consumers also read the batches from before the measurement.
+            batches = min(batches, result.produced * load.consumers // load.partitions)
         assert batches, f"{server.name} has served no batch"
 
         return Sample(batches / result.seconds, compiler_cores / row.replicas, result)
