@@ -8,7 +8,7 @@ use klamm_plan::{
 };
 use klamm_types::BrokerId;
 use serde_json::Value;
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, path::Path};
 
 #[derive(Clone, Default)]
 pub(super) struct Revisions {
@@ -21,6 +21,12 @@ pub(super) struct Revisions {
 pub(super) fn suffix_of(template: &Value) -> String {
     let arguments = template["spec"]["containers"][0]["args"].as_array().unwrap();
     arguments.iter().find_map(|argument| file_suffix(argument.as_str()?)).unwrap().to_owned()
+}
+
+/// Returns true if the path is a mount of the broker's container, or lies in one.
+fn is_mounted(template: &Value, path: &str) -> bool {
+    let mounts = template["spec"]["containers"][0]["volumeMounts"].as_array().unwrap();
+    mounts.iter().any(|mount| Path::new(path).starts_with(mount["mountPath"].as_str().unwrap()))
 }
 
 impl FakeCluster {
@@ -79,7 +85,7 @@ impl FakeCluster {
             assert!(has_certificate, "broker {id} lacks the file of {key}: {value}");
             let has_variable = !value.contains("${pod:") || container.contains("KLAMM_NODE_IP");
             assert!(has_variable, "broker {id} lacks the variable of {key}: {value}");
-            let has_mount = !value.starts_with("/run/klamm/") || container.contains(value);
+            let has_mount = !value.starts_with("/run/klamm/") || is_mounted(template, value);
             assert!(has_mount, "broker {id} lacks the mount of {key}: {value}");
         }
         for listener in settings.get("advertised.listeners").into_iter().flat_map(|all| all.split(',')) {
