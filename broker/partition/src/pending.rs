@@ -147,10 +147,10 @@ impl PendingProduce {
         self.complete(slot, Err(error));
     }
 
-    /// The slots that were passed to [`Self::refuse`].
+    /// Returns true if the slot was passed to [`Self::refuse`].
     #[must_use]
-    pub fn unappended(&self) -> Vec<usize> {
-        self.slots_where(|slot| slot.is_unappended)
+    pub fn is_unappended(&self, slot: usize) -> bool {
+        self.state.lock().slots[slot].is_unappended
     }
 
     fn slots_where(&self, condition: impl Fn(&Slot) -> bool) -> Vec<usize> {

@@ -11,6 +11,8 @@ klamm_types::mutants! {
     StopBeforeMetadataRefresh,
     /// A former leader forwards a batch with `acks=0` before its successor knows of the election.
     ForwardToUnawareLeader,
+    /// A former leader gives a batch with `acks=0` up if its successor has handed the partition over too.
+    ForwardBatchOnce,
     /// A broker without a lease asks the others only whether it is fenced, and not who leads.
     IgnoreReportedSuccessors,
     /// A topic takes records between its last restore point and its deletion.

@@ -37,6 +37,10 @@ impl ConnectionState {
         self.software.get().is_some_and(|(name, _)| *name == "apache-kafka-java")
     }
 
+    pub fn is_klamm(&self) -> bool {
+        self.software.get().is_some_and(|(name, _)| *name == klamm_client::SOFTWARE_NAME)
+    }
+
     pub fn heartbeat_patience(&self) -> Patience {
         self.software.get().map(|(name, version)| Patience::of_software(name, version)).unwrap_or_default()
     }

@@ -37,8 +37,9 @@ pub(super) fn guard(
 
 /// Returns true if the response to ApiVersions must say that this broker is detached. The connection remembers it.
 pub(super) fn warn_client(call: &Call) -> bool {
-    let is_warned =
-        call.scope == Scope::Broker && is_klamm(call) && call.broker.session.contact() != Contact::Connected;
+    let is_warned = call.scope == Scope::Broker
+        && call.connection.is_klamm()
+        && call.broker.session.contact() != Contact::Connected;
     call.connection.is_warned.store(is_warned, Ordering::Relaxed);
 
     is_warned
@@ -67,17 +68,13 @@ fn is_admitted(call: &Call, frame: &RequestFrame) -> bool {
             .body()
             .is_ok_and(|request: ApiVersionsRequest| request.client_software_name == SOFTWARE_NAME),
         // Klamm's client reconnects, gets the warning, and returns only if it finds no better broker.
-        _ if is_klamm(call) => {
+        _ if call.connection.is_klamm() => {
             call.connection.is_warned.load(Ordering::Relaxed)
                 || call.client_id.starts_with("broker-")
                 || mutants::KeepUnwarnedClients.active()
         }
         (contact, _) => contact == Contact::Detached,
     }
-}
-
-fn is_klamm(call: &Call) -> bool {
-    call.connection.software.get().is_some_and(|(name, _)| *name == SOFTWARE_NAME)
 }
 
 /// Returns true if each partition of the request has its only replica here, so that no other broker can lead it.

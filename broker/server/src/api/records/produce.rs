@@ -94,7 +94,7 @@ pub fn start(call: Call, frame: &RequestFrame, reservation: Reservation) -> Pend
         }
         let reply = match request.acks {
             0 => end_without_response(&call, outcomes),
-            _ => answer::<ProduceRequest>(&call, respond(&call, &request, outcomes)),
+            _ => answer::<ProduceRequest>(&call, respond(&call, &request, &pending, outcomes)),
         };
         if matches!(reply, Answer::Throttled(..)) {
             activity.record_throttled(&call);
@@ -210,12 +210,22 @@ fn refuse_closed(image: &Image, request: &ProduceRequest, outcomes: &mut [Produc
     }
 }
 
-fn respond(call: &Call, request: &ProduceRequest, outcomes: Vec<ProduceResult>) -> ProduceResponse {
-    let mut outcomes = outcomes.into_iter();
+fn respond(
+    call: &Call,
+    request: &ProduceRequest,
+    pending: &PendingProduce,
+    outcomes: Vec<ProduceResult>,
+) -> ProduceResponse {
+    let mut outcomes = outcomes.into_iter().enumerate();
     let mut names_leader = false;
     let mut topic_response = |topic: &TopicProduceData| {
-        let partitions = topic.partition_data.iter().zip(outcomes.by_ref()).map(|(data, outcome)| {
-            let response = partition_response(call, topic, data.index, outcome);
+        let partitions = topic.partition_data.iter().zip(outcomes.by_ref()).map(|(data, (slot, outcome))| {
+            // Only a broker that forwards batches has a use for it.
+            let is_unappended = outcome.is_err() && call.connection.is_klamm() && pending.is_unappended(slot);
+            let response = PartitionProduceResponse {
+                is_unappended,
+                ..partition_response(call, topic, data.index, outcome)
+            };
             names_leader |= response.current_leader.leader_id >= 0;
             response
         });

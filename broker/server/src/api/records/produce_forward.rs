@@ -4,8 +4,9 @@
 //! `acks=0`, does that only on a timer, and until then loses every record. It is recognised by not naming its software
 //! (KIP-511). Other such clients are disconnected as in Kafka, but only after [`STALE_METADATA_MAX`].
 //!
-//! No batch is stored twice: this broker has refused it before the append, and sends it once. The leader forwards it no
-//! further, because it arrives with `acks=1`. A connection awaits its answers in turn, so its batches keep their order.
+//! No batch is stored twice: this broker has refused it before the append, and sends it again only if the receiver says
+//! that it has done the same. The receiver forwards it no further, because it arrives with `acks=1`. A connection awaits
+//! its answers in turn, so its batches keep their order.
 
 use crate::{
     api::call::Call,
@@ -19,6 +20,7 @@ use klamm_protocol::{
     ErrorCode, OffsetForLeaderEpochRequest, ProduceRequest,
     offset_for_leader_epoch_request::{OffsetForLeaderPartition, OffsetForLeaderTopic},
     produce_request::{PartitionProduceData, TopicProduceData},
+    produce_response::PartitionProduceResponse,
 };
 use klamm_types::{BrokerId, LeaderEpoch, Mono, Offset, PartitionIndex, Str, Uuid, Wall};
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
@@ -74,9 +76,10 @@ impl KeptBatches {
             self.topics.iter().flat_map(|topic| topic.partition_data.iter().map(|data| (&topic.name, data)));
         let batches: Vec<_> = batches.collect();
 
-        for slot in pending.unappended() {
-            let (topic, data) = batches[slot];
-            if outcomes[slot].as_ref().is_err_and(|error| error.code == ErrorCode::NotLeaderOrFollower) {
+        for (slot, (topic, data)) in batches.into_iter().enumerate() {
+            let has_moved =
+                outcomes[slot].as_ref().is_err_and(|error| error.code == ErrorCode::NotLeaderOrFollower);
+            if has_moved && pending.is_unappended(slot) {
                 let sending = Box::pin(routes.send(broker, topic, data));
                 let Ok(Some(appended)) = broker.node.world.deadline(deadline, sending).await else { break };
                 outcomes[slot] = Ok(appended);
@@ -96,34 +99,54 @@ impl Routes {
         topic: &Str,
         data: &PartitionProduceData,
     ) -> Option<AppendInfo> {
-        let leader = self.find_leader(broker, topic, data.index).await?;
-        let topic = TopicProduceData {
+        let topic_data = vec![TopicProduceData {
             name: topic.clone(),
             partition_data: vec![data.clone()],
             ..Default::default()
-        };
-        let request = ProduceRequest { acks: 1, topic_data: vec![topic], ..Default::default() };
+        }];
+        let request = ProduceRequest { acks: 1, topic_data, ..Default::default() };
 
-        let mut connection = self.take_connection(broker, leader).await?;
-        let response = connection.call_with_max_version(&request, PRODUCE_VERSION, FORWARD_MAX).await.ok()?;
-        self.connections.insert(leader, connection);
+        loop {
+            let leader = self.find_leader(broker, topic, data.index).await?;
+            let result = self.produce(broker, leader, &request).await?;
+            if result.error_code == 0 {
+                return Some(AppendInfo {
+                    base_offset: Offset(result.base_offset),
+                    append_time: Wall(result.log_append_time_ms),
+                    log_start: Offset(result.log_start_offset),
+                    newest_timestamp: None,
+                });
+            }
 
-        let result = response.responses.first()?.partition_responses.first()?;
-        (result.error_code == 0).then_some(AppendInfo {
-            base_offset: Offset(result.base_offset),
-            append_time: Wall(result.log_append_time_ms),
-            log_start: Offset(result.log_start_offset),
-            newest_timestamp: None,
-        })
+            let has_moved = result.error_code == ErrorCode::NotLeaderOrFollower.code();
+            if !has_moved || !result.is_unappended || mutants::ForwardBatchOnce.active() {
+                return None;
+            }
+            broker.node.world.sleep(ASK_AGAIN_AFTER).await;
+        }
     }
 
-    /// The leader may learn of its election later than this broker, and a batch has only one attempt. So this waits
-    /// until it confirms its epoch.
+    async fn produce(
+        &mut self,
+        broker: &Broker,
+        leader: BrokerId,
+        request: &ProduceRequest,
+    ) -> Option<PartitionProduceResponse> {
+        let mut connection = self.take_connection(broker, leader).await?;
+        let mut response =
+            connection.call_with_max_version(request, PRODUCE_VERSION, FORWARD_MAX).await.ok()?;
+        self.connections.insert(leader, connection);
+
+        response.responses.pop()?.partition_responses.pop()
+    }
+
+    /// The leader may learn of its election later than this broker, and an older one does not say that it has not
+    /// appended a batch. So this waits until it confirms its epoch. It can be this broker again.
     async fn find_leader(&mut self, broker: &Broker, topic: &Str, index: i32) -> Option<BrokerId> {
         let key = (topic.detached(), index);
         loop {
             let (leader, epoch) = broker.metadata.leader_of(Uuid::ZERO, topic, PartitionIndex(index))?;
-            if leader == broker.node.id || leader.0 < 0 {
+            if leader.0 < 0 {
                 return None;
             }
 

@@ -273,6 +273,46 @@ fn a_former_leader_forwards_records_with_acks_0() {
     );
 }
 
+/// The producer stays with node 2, whose metadata is late. So it forwards to leaders that have handed over too.
+async fn leader_moves_twice_under_acks_0(simulation: Simulation, last: [i32; 3]) -> Result<(), Violation> {
+    let setup = start_dedicated(&simulation).await;
+    let mut client = connect(&setup, setup.node(2)).await;
+    simulation.slow_link(&setup.node(1).host, &setup.node(2).host, SECOND / 10);
+
+    let values: Vec<_> = (0..200).map(|number| format!("<sent {number:03}>")).collect();
+    let writing = async {
+        for value in &values {
+            send_with_acks(&setup, &mut client, value, 0).await?;
+            simulation.sleep(SECOND / 50).await;
+        }
+        Ok::<(), Violation>(())
+    };
+    let moving = async {
+        for replicas in [[3, 2, 4], last] {
+            simulation.sleep(SECOND / 2).await;
+            elect(&setup, (TOPIC, 0), replicas).await;
+        }
+    };
+    tokio::join!(writing, moving).0?;
+
+    simulation.sleep(SETTLE).await;
+    require(setup.leader(setup.node(3)).await.id == last[0], "the leader has not moved")?;
+    let log = read_log(setup.node(3));
+    let mut stored: Vec<_> =
+        log.match_indices("<sent ").map(|(at, _)| &log[at..at + values[0].len()]).collect();
+    if last[0] == 2 {
+        stored.sort_unstable(); // the batches that it appends itself overtake those that still wait
+    }
+    require(stored == values, "records with acks=0 are lost, repeated or reordered")
+}
+
+#[test]
+fn forwarded_records_follow_a_second_leader_change() {
+    let mutant = mutants::ForwardBatchOnce;
+    check_seeds(|simulation| leader_moves_twice_under_acks_0(simulation, [4, 2, 3]), mutant, 0..3);
+    check_seeds(|simulation| leader_moves_twice_under_acks_0(simulation, [2, 3, 4]), mutant, 0..3);
+}
+
 /// Like kafka-go, the member stays with the old coordinator. The successor learns of its election late.
 async fn coordinator_moves_under_commits(simulation: Simulation) -> Result<(), Violation> {
     let setup = start_dedicated(&simulation).await;

@@ -127,6 +127,9 @@ pub struct PartitionProduceResponse {
 
     /// In versions 10–13. Tag 0.
     pub current_leader: LeaderIdAndEpoch,
+
+    /// In versions 9–13. Tag 10000.
+    pub is_unappended: bool,
 }
 
 impl Default for PartitionProduceResponse {
@@ -140,6 +143,7 @@ impl Default for PartitionProduceResponse {
             record_errors: Vec::new(),
             error_message: None,
             current_leader: LeaderIdAndEpoch::default(),
+            is_unappended: false,
         }
     }
 }
@@ -163,10 +167,12 @@ impl Structure for PartitionProduceResponse {
         };
         let error_message = if version >= 8 { reader.nullable_str(flexible)? } else { None };
         let mut current_leader = LeaderIdAndEpoch::default();
+        let mut is_unappended = false;
         if flexible {
             reader.tagged(|reader, tag| {
                 match tag {
                     0 if version >= 10 => current_leader = LeaderIdAndEpoch::read(reader, version)?,
+                    10000 => is_unappended = reader.bool()?,
                     _ => return Ok(false),
                 }
                 Ok(true)
@@ -181,6 +187,7 @@ impl Structure for PartitionProduceResponse {
             record_errors,
             error_message,
             current_leader,
+            is_unappended,
         })
     }
 
@@ -207,10 +214,18 @@ impl Structure for PartitionProduceResponse {
             });
         }
         if flexible {
-            out.uvarint(u32::from(version >= 10 && self.current_leader != LeaderIdAndEpoch::default()));
+            out.uvarint(
+                u32::from(version >= 10 && self.current_leader != LeaderIdAndEpoch::default())
+                    + u32::from(self.is_unappended),
+            );
             if version >= 10 && self.current_leader != LeaderIdAndEpoch::default() {
                 out.tag(0, |out| self.current_leader.write(out, version))?;
                 self.current_leader.write(out, version)?;
+            }
+            if self.is_unappended {
+                out.uvarint(10000);
+                out.uvarint(1);
+                out.bool(self.is_unappended)?;
             }
         }
         Ok(())
