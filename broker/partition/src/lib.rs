@@ -55,7 +55,10 @@ pub use outbox::{IsrChange, Outbox, PartitionRequests};
 pub use partition::{Partition, TimestampAndOffset};
 pub use pending::{AppendInfo, PendingProduce, ProduceError, ProduceResult};
 pub use produce_gap::ProduceGaps;
-pub use read::{ANY_REPLICA, FetchClient, FollowerId, Holdback, PartitionFetch, ReadRequest, ReadResult};
+pub use read::{
+    ANY_REPLICA, FetchClient, FollowerId, Holdback, IN_MEMORY_BYTES_MAX, PartitionFetch, ReadRequest,
+    ReadResult,
+};
 pub use repair::ShortLog;
 pub use response_room::ResponseRoom;
 pub use shards::{LocalPartition, Shards};
@@ -69,7 +72,7 @@ use klamm_net::Reservation;
 use klamm_protocol::ErrorCode;
 use klamm_records::ValidatedBatch;
 use klamm_replication::{Event, ProposalResult};
-use klamm_storage::Origin;
+use klamm_storage::{Origin, RecentBatches};
 use klamm_types::{BrokerId, LeaderEpoch, Mono, Offset, TopicIdPartition};
 use klamm_world::World;
 use partition::QueuedBatch;
@@ -113,6 +116,7 @@ pub struct Shard {
     waiting: BTreeMap<TopicIdPartition, host::WaitingReplica>,
     unopened: host::Unopened,
     queued: Vec<TopicIdPartition>,
+    recent: RecentBatches,
     is_closed: bool,
     outbox: Arc<Outbox>,
     /// Set by [`Shard::stop`]. It is the last field, so that the logs are closed before it is dropped.
@@ -129,6 +133,7 @@ impl Shard {
             waiting: BTreeMap::new(),
             unopened: host::Unopened::default(),
             queued: Vec::new(),
+            recent: RecentBatches::default(),
             is_closed: false,
             outbox,
             stopped: None,
@@ -164,6 +169,7 @@ impl Shard {
     ) -> Vec<(usize, Result<ReadResult, ErrorCode>)> {
         let mut done = Vec::with_capacity(items.len());
         let now = self.world.clock.now();
+        let recent = self.recent.clone();
         for (slot, item) in items {
             let (id, epoch) = (item.partition, item.fetch.current_leader_epoch);
             let partition = match item.client {
@@ -179,7 +185,7 @@ impl Shard {
                     interest.set_has_consumers(item.fetch.has_consumers || partition.has_redirected(now));
                     partition.watch(interest);
                 }
-                partition.read_for_fetch(now, &item, room)
+                partition.read_for_fetch(now, &item, room, &recent)
             });
             if let Ok(read) = &result {
                 room.take(read.counted_bytes());

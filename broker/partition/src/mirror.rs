@@ -84,7 +84,7 @@ impl Partition {
             queued.pending.refuse(queued.slot, ErrorCode::NotLeaderOrFollower.into());
         } else {
             self.acknowledge_at_commit(now, self.log.end(), &queued.pending, queued.slot);
-            queued.pending.mark_written(queued.slot);
+            queued.pending.mark_written(queued.slot, self.outbox.now());
         }
         true
     }

@@ -104,6 +104,11 @@ impl Outbox {
         }
     }
 
+    /// The present time, for a partition that has waited for its disk.
+    pub(super) fn now(&self) -> Mono {
+        self.world.clock.mono()
+    }
+
     /// The receiver of the ISR changes. Only the first call returns it.
     #[must_use]
     pub fn take_isr_changes(&self) -> Option<mpsc::UnboundedReceiver<IsrChange>> {

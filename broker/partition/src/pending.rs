@@ -5,7 +5,7 @@ use crate::{
     trace::{Milestone, Timeline},
 };
 use klamm_protocol::ErrorCode;
-use klamm_types::{Offset, Wall};
+use klamm_types::{Mono, Offset, Wall};
 use klamm_world::World;
 use parking_lot::Mutex;
 use smallvec::{SmallVec, smallvec};
@@ -20,8 +20,8 @@ use std::{
 /// The interval at which a waiting request looks for log threads that are stalled.
 const STALL_CHECK: Duration = Duration::from_millis(200);
 
-/// Such a timeout may begin one [`STALL_CHECK`] late. So a usual request needs no wake-up when its batches are written.
-const LONG_TIMEOUT: Duration = Duration::from_secs(5);
+/// The shortest interval at which a request looks whether its timeout has begun.
+const WRITE_CHECK_MIN: Duration = Duration::from_millis(1);
 
 /// The offsets of an appended batch.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -71,23 +71,14 @@ struct State {
     slots: SmallVec<[Slot; 1]>,
     left: usize,
     unwritten: usize,
+    last_write: Mono,
     waker: Option<Waker>,
-    /// The waker is that of [`PendingProduce::written`].
-    awaits_writes: bool,
 }
 
 impl State {
     fn mark_written(&mut self, slot: usize) {
         if !std::mem::replace(&mut self.slots[slot].is_written, true) {
             self.unwritten -= 1;
-        }
-    }
-
-    /// Wakes the waiting task if it has what it waits for.
-    fn wake(&mut self) {
-        let missing = if self.awaits_writes { self.unwritten } else { self.left };
-        if let Some(waker) = self.waker.take_if(|_| missing == 0) {
-            waker.wake();
         }
     }
 }
@@ -107,8 +98,8 @@ impl PendingProduce {
             slots: smallvec![Slot::default(); partitions],
             left: partitions,
             unwritten: partitions,
+            last_write: Mono(0),
             waker: None,
-            awaits_writes: false,
         };
         Self { state: Arc::new(Mutex::new(state)), timeline: None }
     }
@@ -137,7 +128,13 @@ impl PendingProduce {
             state.slots[slot].outcome = Some(outcome);
             state.left -= 1;
             state.mark_written(slot);
-            state.wake();
+        }
+
+        // The lock stays held. If the woken task takes this core, it must give it back, and the log thread ends its
+        // turn. Otherwise the task would find the shard busy, and wake the thread for each further request.
+        let is_complete = state.left == 0;
+        if let Some(waker) = state.waker.take_if(|_| is_complete) {
+            waker.wake();
         }
     }
 
@@ -159,23 +156,16 @@ impl PendingProduce {
     }
 
     /// Notes that the batch of the partition at `slot` is in the log and waits for its followers.
-    pub fn mark_written(&self, slot: usize) {
+    pub fn mark_written(&self, slot: usize, now: Mono) {
         let mut state = self.state.lock();
         state.mark_written(slot);
-        state.wake();
+        state.last_write = state.last_write.max(now);
     }
 
-    /// Waits until each batch is in the log or was refused.
-    pub async fn written(&self) {
-        std::future::poll_fn(|context| {
-            let mut state = self.state.lock();
-            if state.unwritten == 0 {
-                return Poll::Ready(());
-            }
-            (state.waker, state.awaits_writes) = (Some(context.waker().clone()), true);
-            Poll::Pending
-        })
-        .await;
+    /// The time since which each batch is in the log or is refused.
+    pub(crate) fn written_at(&self) -> Option<Mono> {
+        let state = self.state.lock();
+        (state.unwritten == 0).then_some(state.last_write)
     }
 
     pub(crate) fn note_thread(&self, slots: impl Iterator<Item = usize>, stall: &Arc<Stall>) {
@@ -187,26 +177,26 @@ impl PendingProduce {
     /// thread fail, so that their producer looks for the next leader.
     pub async fn wait(&self, world: &World, timeout: Duration) {
         if self.state.lock().left == 0 {
-            return; // the deadlines below would read the clock three times
+            return;
         }
 
-        let next_check = || world.clock.mono().plus(STALL_CHECK);
-        if timeout >= LONG_TIMEOUT {
-            if world.deadline(next_check(), self.clone()).await.is_ok() {
+        // A write wakes no request. Instead, the request looks again before a timeout that begins now would end.
+        let interval = timeout.clamp(WRITE_CHECK_MIN, STALL_CHECK);
+        let began = world.clock.mono();
+        let mut now = began;
+        loop {
+            let deadline = self.written_at().map(|written| written.max(began).plus(timeout));
+            let until = match deadline {
+                Some(deadline) if deadline <= now => return,
+                Some(deadline) => deadline.min(now.plus(STALL_CHECK)),
+                None => now.plus(interval),
+            };
+            if world.deadline(until, self.clone()).await.is_ok() {
                 return;
             }
-            self.fail_stalled();
-        }
 
-        while world.deadline(next_check(), self.written()).await.is_err() {
             self.fail_stalled();
-        }
-
-        let deadline = world.clock.mono().plus(timeout);
-        while world.deadline(next_check().min(deadline), self.clone()).await.is_err()
-            && world.clock.mono() < deadline
-        {
-            self.fail_stalled();
+            now = world.clock.mono();
         }
     }
 
@@ -233,7 +223,7 @@ impl Future for PendingProduce {
         if state.left == 0 {
             return Poll::Ready(());
         }
-        (state.waker, state.awaits_writes) = (Some(context.waker().clone()), false);
+        state.waker = Some(context.waker().clone());
         Poll::Pending
     }
 }
@@ -242,7 +232,7 @@ impl Future for PendingProduce {
 mod tests {
     use super::*;
     use futures::FutureExt;
-    use klamm_types::{Mono, Now};
+    use klamm_types::Now;
     use klamm_world::{BoxFuture, Clock};
 
     struct UnusedClock;
@@ -269,12 +259,12 @@ mod tests {
     #[test]
     fn batches_are_written_before_they_are_acknowledged() {
         let pending = PendingProduce::new(2);
-        let state = || (pending.written().now_or_never().is_some(), pending.clone().now_or_never().is_some());
-        pending.mark_written(0);
-        assert_eq!(state(), (false, false));
+        let state = || (pending.written_at(), pending.clone().now_or_never().is_some());
+        pending.mark_written(0, Mono(5));
+        assert_eq!(state(), (None, false));
         pending.complete(1, Err(ErrorCode::CorruptMessage.into()));
-        assert_eq!(state(), (true, false), "the first batch waits for its followers");
+        assert_eq!(state(), (Some(Mono(5)), false), "the first batch waits for its followers");
         pending.complete(0, Err(ErrorCode::NotLeaderOrFollower.into()));
-        assert_eq!(state(), (true, true));
+        assert_eq!(state(), (Some(Mono(5)), true));
     }
 }

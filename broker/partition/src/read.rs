@@ -8,7 +8,7 @@ use crate::mutants;
 use klamm_protocol::{ErrorCode, fetch_response::EpochEndOffset};
 use klamm_records::HEADER_BYTES;
 use klamm_replication::{EpochEnd, Event, ThrottleEffect};
-use klamm_storage::Limit;
+use klamm_storage::{Limit, RecentBatches};
 use klamm_types::{BrokerEpoch, BrokerId, Chunk, FileSlice, LeaderEpoch, Now, Offset, TopicIdPartition};
 use std::{sync::Arc, time::Duration};
 
@@ -18,6 +18,10 @@ pub const ANY_REPLICA: i32 = -2;
 
 /// The time that a consumer may take from the leader to a follower, and the follower to report it.
 const REDIRECT_NOTICE: Duration = Duration::from_secs(10);
+
+/// The most bytes of a consumer's response that are in memory instead of files. No budget counts them, but a
+/// connection has only one large response at a time.
+pub const IN_MEMORY_BYTES_MAX: u32 = 64 << 10;
 
 /// The part of a fetch request for one partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -59,6 +63,8 @@ pub struct ReadRequest {
     pub interest: Option<Arc<Interest>>,
     /// True if the log thread may wait for the device. Otherwise [`ReadResult::uncached`] contains the data to load first.
     pub waits: bool,
+    /// True if the records may be bytes in memory. Otherwise they are a slice of a file.
+    pub takes_bytes: bool,
 }
 
 /// The client of a fetch. It determines the replicas that may serve it.
@@ -88,7 +94,7 @@ pub struct FollowerId {
 /// The result of a read.
 #[derive(Clone, Debug)]
 pub struct ReadResult {
-    /// The records, as slices of files.
+    /// The records, as slices of files unless the request [takes bytes](ReadRequest::takes_bytes).
     pub records: Vec<Chunk>,
     /// The bytes of an incomplete last batch that Kafka would send too.
     pub omitted_bytes: u32,
@@ -196,6 +202,7 @@ impl Partition {
         now: Now,
         item: &ReadRequest,
         room: ResponseRoom,
+        recent: &RecentBatches,
     ) -> Result<ReadResult, ErrorCode> {
         if matches!(item.client, FetchClient::Consumer { .. }) {
             self.last_consumer_fetch = Some(now.mono);
@@ -203,10 +210,36 @@ impl Partition {
 
         let mut result = self.read(now, item, room.left_bytes(), room.is_unused());
         match &mut result {
-            Ok(read) => read.fetched = Some(Arc::clone(&self.counters)),
+            Ok(read) => {
+                read.fetched = Some(Arc::clone(&self.counters));
+                if item.takes_bytes {
+                    self.log.note_reader(item.fetch.offset, recent);
+                    self.take_from_memory(now, item, room, read);
+                }
+            }
             Err(code) => self.counters.count_fetch(*code == ErrorCode::KafkaStorageError),
         }
         result
+    }
+
+    /// Replaces the range of a file with the bytes that were just appended, if they are still there.
+    fn take_from_memory(&self, now: Now, item: &ReadRequest, room: ResponseRoom, read: &mut ReadResult) {
+        let [Chunk::File(slice)] = &read.records[..] else { return };
+
+        // Unknown aborted transactions and empty batches are searched for in the file.
+        let is_final = read.aborted.is_some() && !read.may_have_empty_batches;
+        let fits = match item.client {
+            FetchClient::Follower(_) => true,
+            _ => room.used_bytes().saturating_add(slice.length) <= IN_MEMORY_BYTES_MAX,
+        };
+
+        if is_final
+            && fits
+            && let Some(pieces) = self.log.recent_bytes(now.mono, item.fetch.offset, slice)
+        {
+            read.records.clear();
+            read.records.extend(pieces.into_iter().map(Chunk::Bytes));
+        }
     }
 
     /// Returns true if a follower may have a consumer that its waiting fetch does not mention yet.

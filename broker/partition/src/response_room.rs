@@ -25,6 +25,11 @@ impl ResponseRoom {
         self.used_bytes == 0
     }
 
+    #[must_use]
+    pub fn used_bytes(self) -> u32 {
+        self.used_bytes
+    }
+
     pub fn take(&mut self, bytes: u32) {
         self.used_bytes = self.used_bytes.saturating_add(bytes);
     }

@@ -5,8 +5,15 @@ use klamm_protocol::ErrorCode;
 use klamm_storage::Device;
 use klamm_types::{BrokerId, TopicIdPartition};
 use klamm_world::World;
-use std::{path::Path, sync::Arc, time::Duration};
-use tokio::sync::{RwLock, watch};
+use std::{
+    path::Path,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::Duration,
+};
+use tokio::sync::{Notify, RwLock};
 
 /// Followers begin to fetch in large groups. Each group changes fetch sessions and ISRs, which costs all brokers much
 /// more than opening a few logs.
@@ -18,7 +25,8 @@ pub struct Shards {
     outbox: Arc<Outbox>,
     dirs: Arc<LogDirs>,
     /// True until [`Shards::open_remaining`] has ended, if the logs are opened on demand.
-    is_opening: watch::Sender<bool>,
+    is_opening: AtomicBool,
+    opened: Notify,
     /// Flush rounds hold it for reading. The shutdown holds it for writing, because a log can be in one round only.
     pub flush_rounds: RwLock<()>,
 }
@@ -48,14 +56,21 @@ impl Shards {
             ShardHandle::start(world, format!("klamm-log-{index}"), shard)
         };
         let handles = (0..homes * dirs.threads_per_dir).map(start).collect();
-        let is_opening = watch::Sender::new(dirs.opens_on_demand);
-        Self { handles, outbox: Arc::clone(&outbox), dirs, is_opening, flush_rounds: RwLock::default() }
+        let is_opening = AtomicBool::new(dirs.opens_on_demand);
+        Self {
+            handles,
+            outbox: Arc::clone(&outbox),
+            dirs,
+            is_opening,
+            opened: Notify::new(),
+            flush_rounds: RwLock::default(),
+        }
     }
 
     /// Returns true while there may be logs that the start has left closed.
     #[must_use]
     pub fn is_opening(&self) -> bool {
-        *self.is_opening.borrow()
+        self.is_opening.load(Ordering::SeqCst)
     }
 
     #[must_use]
@@ -84,7 +99,8 @@ impl Shards {
         });
 
         futures::future::join_all(open).await;
-        self.is_opening.send_replace(false);
+        self.is_opening.store(false, Ordering::SeqCst);
+        self.opened.notify_waiters();
     }
 
     /// Opens logs of one thread in steps, so that a request for many partitions does not hold up other requests.
@@ -96,7 +112,10 @@ impl Shards {
 
     /// Waits for the end of [`Shards::open_remaining`], for as long as a disk hangs.
     pub async fn wait_until_open(&self) {
-        let _ = self.is_opening.subscribe().wait_for(|is_opening| !is_opening).await;
+        let opened = self.opened.notified(); // before the check, so that the end is not missed
+        if self.is_opening() {
+            opened.await;
+        }
     }
 
     /// The index of a partition's log thread.

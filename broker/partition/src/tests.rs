@@ -72,6 +72,12 @@ impl Node {
 
     /// Produces one batch with acks=all and a required leader epoch.
     fn produce_in(&mut self, epoch: LeaderEpoch, texts: &[&str]) -> PendingProduce {
+        let pending = self.enqueue(epoch, texts);
+        self.shard.write_queued();
+        pending
+    }
+
+    fn enqueue(&mut self, epoch: LeaderEpoch, texts: &[&str]) -> PendingProduce {
         let mut batch = BatchBuilder::new(Offset(0), Compression::None);
         for text in texts {
             batch.push(Wall(0), None, Some(text.as_bytes()), &[]);
@@ -91,7 +97,6 @@ impl Node {
             pending: pending.clone(),
             reservation: None,
         });
-        self.shard.write_queued();
         pending
     }
 
@@ -116,13 +121,15 @@ impl Node {
             holdback: leader.holdback,
             interest: None,
             waits: true,
+            takes_bytes: true,
         };
         let room = ResponseRoom::new(1 << 20);
         let read = leader.shard.read_all(vec![(0, item)], room).remove(0).1.expect("in range");
-        let records = match read.records.first() {
-            Some(Chunk::File(slice)) => klamm_storage::read_slice(slice).expect("it can be read"),
-            _ => Default::default(),
+        let bytes_of = |chunk: &Chunk| match chunk {
+            Chunk::File(slice) => klamm_storage::read_slice(slice).expect("it can be read"),
+            Chunk::Bytes(bytes) => bytes.clone(),
         };
+        let records = read.records.iter().flat_map(bytes_of).collect();
         let diverging = read
             .diverging
             .map(|found| EpochEnd { epoch: LeaderEpoch(found.epoch), end: Offset(found.end_offset) });
@@ -161,9 +168,11 @@ impl Node {
             holdback: Holdback::None,
             interest: None,
             waits: true,
+            takes_bytes: false,
         };
         let room = ResponseRoom::new(1 << 20);
         let read = self.shard.read_all(vec![(0, item)], room).remove(0).1?;
+        assert!(read.records.iter().all(|chunk| matches!(chunk, Chunk::File(_))), "it takes no bytes");
         Ok((read.preferred, read.bytes() > 0, read.high_watermark.0))
     }
 
@@ -176,6 +185,17 @@ impl Node {
 fn acknowledged(pending: &PendingProduce) -> bool {
     pending.clone().now_or_never().is_some()
         && pending.outcomes_or(ErrorCode::RequestTimedOut).iter().all(Result::is_ok)
+}
+
+#[tokio::test]
+async fn the_timeout_of_a_batch_begins_after_its_write() {
+    let mut one = Node::new("timeout", 1);
+    one.lead(0, 0, &[1, 2]);
+    let pending = one.enqueue(LeaderEpoch::NONE, &["a"]);
+
+    let before = one.shard.world.clock.now();
+    one.shard.partitions.get_mut(&PARTITION).unwrap().write_queued(before);
+    assert!(pending.written_at() > Some(before.mono));
 }
 
 #[tokio::test]

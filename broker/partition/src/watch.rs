@@ -149,6 +149,12 @@ impl Interest {
         self.has_consumers.store(has_consumers, Ordering::Relaxed);
     }
 
+    /// Returns true if the partition has changed since the interest was created or unmarked.
+    #[must_use]
+    pub fn is_marked(&self) -> bool {
+        self.marked.load(Ordering::SeqCst)
+    }
+
     /// Allows the partition to be marked again.
     pub fn unmark(&self) {
         self.marked.store(false, Ordering::SeqCst);

@@ -9,7 +9,7 @@ klamm_types::mutants! {
     ForwardCommitOnce,
     /// A broker stops while producers with `acks=0` still take it for the leader.
     StopBeforeMetadataRefresh,
-    /// A former leader forwards a batch with `acks=0` before its successor knows of the election.
+    /// A former leader forwards a batch with `acks=0` once, before its successor knows of the election.
     ForwardToUnawareLeader,
     /// A former leader gives a batch with `acks=0` up if its successor has handed the partition over too.
     ForwardBatchOnce,

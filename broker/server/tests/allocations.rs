@@ -30,7 +30,7 @@ use std::{
 static ALLOCATOR: &StatsAlloc<System> = &INSTRUMENTED_SYSTEM;
 
 /// Today's count. Lower it with each gain, and raise it only for a reason that is worth the CPU time.
-const ALLOCATIONS: usize = 122;
+const ALLOCATIONS: usize = 102;
 
 const BATCHES: usize = 1000;
 const TOPIC: Str = Str::from_static("counted");
@@ -49,7 +49,8 @@ async fn a_replicated_batch_needs_few_allocations() {
 
     let (topic, leader) = create_topic(&world, brokers[0].addresses["PLAINTEXT"]).await;
     let address = brokers[leader - 1].addresses["PLAINTEXT"];
-    let mut counts = tokio::task::spawn_blocking(move || count(address, topic)).await.unwrap();
+    let now = world.clock.now().wall;
+    let mut counts = tokio::task::spawn_blocking(move || count(address, topic, now)).await.unwrap();
 
     for broker in brokers.into_iter().rev() {
         broker.stop().await;
@@ -111,13 +112,14 @@ async fn create_topic(world: &World, address: SocketAddr) -> (Uuid, usize) {
 }
 
 /// Writes and reads one batch after the other, and returns the allocations for each.
-fn count(leader: SocketAddr, topic: Uuid) -> Vec<usize> {
+fn count(leader: SocketAddr, topic: Uuid, now: Wall) -> Vec<usize> {
     let [mut producer, mut consumer] = [(); 2].map(|()| TcpStream::connect(leader).unwrap());
     let (mut produced, mut fetched) = (Vec::with_capacity(1 << 16), Vec::with_capacity(1 << 16));
 
     let count_one = |number: usize| {
         let offset = number as i64 + 1;
-        let (produce, fetch) = (produce_request(number), fetch_request(topic, offset));
+        let produce = produce_request(number, now);
+        let fetch = fetch_request(topic, offset);
 
         let region = Region::new(ALLOCATOR);
         exchange(&mut producer, &produce, &mut produced);
@@ -145,7 +147,7 @@ fn exchange(socket: &mut TcpStream, request: &[u8], response: &mut Vec<u8>) {
     socket.read_exact(response).unwrap();
 }
 
-fn produce_request(number: usize) -> Vec<u8> {
+fn produce_request(number: usize, now: Wall) -> Vec<u8> {
     let producer = Producer {
         id: ProducerId(7),
         epoch: ProducerEpoch(0),
@@ -153,7 +155,7 @@ fn produce_request(number: usize) -> Vec<u8> {
         transactional: false,
     };
     let mut batch = BatchBuilder::new(Offset(0), Compression::None).producer(producer);
-    batch.push(Wall(0), None, Some(&[7; 1000]), &[]);
+    batch.push(now, None, Some(&[7; 1000]), &[]);
 
     let partition = PartitionProduceData { index: 0, records: Some(batch.build().bytes().clone().into()) };
     let topic = TopicProduceData { name: TOPIC, partition_data: vec![partition], ..Default::default() };

@@ -137,6 +137,7 @@ impl Acquisition {
             holdback: Holdback::None,
             interest: Some(Arc::clone(&self.interest)),
             waits,
+            takes_bytes: false,
         };
         let read = match shard.read_all(vec![(0, request)], self.room).pop().expect("one was asked for").1 {
             Err(ErrorCode::OffsetOutOfRange) => return drained(), // the start offset was set beyond the log
@@ -221,6 +222,7 @@ impl Acquisition {
         waits: bool,
     ) -> Result<Step, Refused> {
         let Some(Chunk::File(slice)) = read.records.first() else {
+            debug_assert!(read.records.is_empty(), "records in memory would not be delivered");
             return Ok(Step::Done(Delivery::default()));
         };
         let mut headers = Headers::new(slice, waits);

@@ -21,6 +21,7 @@ mod index_file;
 mod log;
 mod log_dir;
 pub mod mutants;
+mod recent;
 mod removal;
 mod scan;
 mod segment;
@@ -41,6 +42,7 @@ pub use log::{
     Repair, RepairStep, Scrub, TimestampOffset, without_empty_batches,
 };
 pub use log_dir::{LogDir, OpenError};
+pub use recent::RecentBatches;
 pub use removal::Removal;
 pub use scan::{Scan, SegmentBatch, Step};
 pub use write_back::DirtyRange;

@@ -119,6 +119,7 @@ async fn read(
             interest: None,
             // the index of the segment, the records near the offset, and the index of aborted transactions
             waits: warmed >= 3,
+            takes_bytes: false,
         };
         let now = broker.world().clock.now();
         let mut read =

@@ -21,7 +21,7 @@ use std::{
     path::Path,
     sync::{
         Arc,
-        atomic::{AtomicU64, Ordering},
+        atomic::{AtomicBool, AtomicU64, Ordering},
     },
 };
 
@@ -39,6 +39,8 @@ pub struct LogDirs {
     pub(crate) opens_on_demand: bool,
     pub(crate) threads_per_dir: usize,
     placements: RwLock<Placements>,
+    /// Some replica has had another thread than its id gives it in the first directory.
+    has_other_threads: AtomicBool,
 }
 
 /// The progress of opening the logs that existed at start.
@@ -70,6 +72,7 @@ impl LogDirs {
             for_partitions: dirs.len(),
             opens_on_demand: false,
             threads_per_dir: 1,
+            has_other_threads: AtomicBool::new(false),
             placements: RwLock::new(Placements::new(dirs.len())),
             dirs,
             unopened: Mutex::new(unopened),

@@ -125,6 +125,10 @@ impl LogDirs {
             None => self.thread_in(dir % self.for_partitions.max(1), id),
         };
 
+        if thread != self.thread_in(0, id) {
+            self.has_other_threads.store(true, Ordering::SeqCst);
+        }
+
         let home = thread / self.threads_per_dir;
         let placement = Arc::new(Placement {
             name: name.clone(),
@@ -178,6 +182,11 @@ impl LogDirs {
 
     /// For a partition without a replica here, any thread will do: it answers that it has none.
     pub(crate) fn thread_of(&self, id: TopicIdPartition) -> usize {
+        // With one directory, a request usually needs neither the lock nor the search.
+        if !self.has_other_threads.load(Ordering::SeqCst) {
+            return self.thread_in(0, id);
+        }
+
         let known = self.placements.read().replicas.get(&id).map(|(placement, _)| placement.thread);
         known.unwrap_or_else(|| self.thread_in(0, id))
     }

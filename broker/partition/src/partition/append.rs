@@ -107,7 +107,8 @@ impl Partition {
         }
         self.execute_effects(now);
         // after the effects: a batch that needs no followers is acknowledged by now, and cannot time out
-        queued.iter().for_each(|one| one.pending.mark_written(one.slot));
+        let written = self.outbox.now();
+        queued.iter().for_each(|one| one.pending.mark_written(one.slot, written));
         self.watchers.notify(PartitionEvent::Appended);
         self.request_flush(now.mono);
     }

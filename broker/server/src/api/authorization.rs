@@ -23,7 +23,7 @@ impl Call {
     /// Returns true if the client may perform the operation on a resource. Without an authorizer every client may do everything.
     pub fn may(&self, operation: Operation, kind: ResourceType, name: &str) -> bool {
         let Some(authorizer) = self.authorizer() else { return true };
-        let image = self.broker.metadata.image();
+        let image = self.broker.metadata.peek();
         let resource = Resource { resource_type: kind, name };
         let decision = authorizer.authorize(image.security().acls(), self.acl_client(), operation, resource);
         if !decision.is_allowed {
@@ -74,7 +74,7 @@ impl Call {
         *self.broker.monitor.last_denial.lock() = Some(denial);
         self.broker.node.metrics.health.denials.inc();
 
-        let image = self.broker.metadata.image();
+        let image = self.broker.metadata.peek();
         let topic = image.topic(name).filter(|_| kind == ResourceType::Topic).map(|topic| topic.id);
         self.broker.shards.outbox().topic_traffic.record_denial(
             self.broker.node.now(),
@@ -86,7 +86,7 @@ impl Call {
     /// Returns true if the client may perform the operation on at least one resource of this type.
     pub fn may_on_some(&self, operation: Operation, kind: ResourceType) -> bool {
         let Some(authorizer) = self.authorizer() else { return true };
-        let image = self.broker.metadata.image();
+        let image = self.broker.metadata.peek();
         authorizer.authorize_by_resource_type(image.security().acls(), self.acl_client(), operation, kind)
     }
 
@@ -99,7 +99,7 @@ impl Call {
     /// Returns true if the client is a super user, or an ACL permits the operation. Defaults that permit everything do not count.
     pub(super) fn is_granted_on_cluster(&self, operation: Operation) -> bool {
         let Some(authorizer) = &self.broker.authorizer else { return false };
-        let image = self.broker.metadata.image();
+        let image = self.broker.metadata.peek();
         let cluster = Resource { resource_type: ResourceType::Cluster, name: CLUSTER_NAME };
         let decision = authorizer.authorize(image.security().acls(), self.acl_client(), operation, cluster);
         decision.is_allowed && decision.reason != Reason::ResourceWithoutAcls
@@ -142,7 +142,7 @@ impl Call {
         if self.authorizer().is_none() {
             return Ok(());
         }
-        let image = self.broker.metadata.image();
+        let image = self.broker.metadata.peek();
         image
             .topic_by_id(klamm_types::TopicId(id))
             .map_or(Ok(()), |topic| self.check_topic(operation, &topic.name))

@@ -15,6 +15,7 @@ use klamm_settings::{elements, keys};
 use klamm_types::{Mono, Str};
 use std::{
     future::Future,
+    ops::Deref,
     sync::{Arc, Once},
     time::Duration,
 };
@@ -22,7 +23,7 @@ use std::{
 /// A request and its context.
 #[derive(Clone)]
 pub struct Call {
-    pub broker: Arc<Broker>,
+    pub broker: BrokerRef,
     pub peer: Arc<Peer>,
     /// The client, with its principal.
     pub client: Client,
@@ -45,6 +46,32 @@ pub struct Call {
     pub correlation_id: i32,
     /// The use of the client's quotas, if it has any.
     pub throttling: Option<Arc<Throttling>>,
+}
+
+/// A connection's reference to the broker. Its clones have their own count, which other connections do not write.
+#[derive(Clone)]
+#[expect(clippy::redundant_allocation, reason = "the outer count is the purpose")]
+pub struct BrokerRef(Arc<Arc<Broker>>);
+
+impl BrokerRef {
+    /// The reference for work that outlives the request.
+    pub fn shared(&self) -> &Arc<Broker> {
+        &self.0
+    }
+}
+
+impl From<Arc<Broker>> for BrokerRef {
+    fn from(broker: Arc<Broker>) -> Self {
+        Self(Arc::new(broker))
+    }
+}
+
+impl Deref for BrokerRef {
+    type Target = Broker;
+
+    fn deref(&self) -> &Broker {
+        &self.0
+    }
 }
 
 impl Call {

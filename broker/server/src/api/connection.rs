@@ -4,6 +4,7 @@ use super::{
     audit::RecentCommits,
     records::{produce_connection::ProduceConnection, produce_forward::Routes},
 };
+use crate::fetch::SessionHandle;
 use klamm_broker_controller::HeartbeatConnection;
 use klamm_group::{Patience, is_librdkafka};
 use klamm_share_runtime::ShareConnection;
@@ -16,6 +17,8 @@ pub struct ConnectionState {
     /// Its end tells the active controller that a broker may have died.
     pub heartbeats: HeartbeatConnection,
     pub produces: ProduceConnection,
+    /// The session of the last fetch.
+    pub fetch_session: parking_lot::Mutex<SessionHandle>,
     pub commits: parking_lot::Mutex<RecentCommits>,
     pub routes: tokio::sync::Mutex<Routes>,
     /// Its end releases the records of its share sessions.

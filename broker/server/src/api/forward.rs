@@ -230,7 +230,7 @@ pub fn own_call(broker: &Arc<Broker>, key: ApiKey, version: i16) -> Arc<Call> {
     };
     let arrived = broker.node.now();
     Arc::new(Call {
-        broker: Arc::clone(broker),
+        broker: Arc::clone(broker).into(),
         peer: Arc::new(peer),
         client: Client::new(
             Principal::member(&format!("broker-{}", broker.node.id)),

@@ -20,7 +20,7 @@ pub(super) fn guard(
     let key = call.key;
 
     // before the check, so that no change in between is missed
-    let isolation = call.broker.session.next_isolation();
+    let isolation = call.broker.session.next_isolation(call.peer.address.port());
     if !is_admitted(&call, frame) {
         return Box::pin(ready(disconnect(key)));
     }

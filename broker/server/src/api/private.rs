@@ -98,8 +98,8 @@ pub(super) async fn describe_configs(
         Lineages(topics) => Ok(lineage::describe(call, topics.0)),
         DescribeOrigin(_) => Ok(lineage::describe_origin(call)),
         ListRestores(_) => Ok(topic_restores::collect(call)),
-        DescribeStandby(_) => Box::pin(standby::describe(&call.broker)).await.ok_or(ErrorCode::NotController.into()),
-        StandbyPoll(report) => Box::pin(standby::serve_poll(&call.broker, &report.0)).await,
+        DescribeStandby(_) => Box::pin(standby::describe(call.broker.shared())).await.ok_or(ErrorCode::NotController.into()),
+        StandbyPoll(report) => Box::pin(standby::serve_poll(call.broker.shared(), &report.0)).await,
     }
 }
 
@@ -115,7 +115,7 @@ pub(super) async fn alter_configs(
             outcome => outcome,
         },
         AwaitPromotion(topics) => standby::await_promotion(&call.broker, &topics.0),
-        ChangeStandby(change) => match standby::change(&call.broker, &call.controller(), change).await {
+        ChangeStandby(change) => match standby::change(call.broker.shared(), &call.controller(), change).await {
             Err(Failure::Refused(ErrorCode::NotController, _)) => return Err(NotController),
             outcome => outcome,
         },

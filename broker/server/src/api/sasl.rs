@@ -34,7 +34,7 @@ pub async fn authenticate(session: &mut Session, call: Call, frame: RequestFrame
         Ok(request) => request,
         Err(reply) => return reply.await,
     };
-    match session.authenticate(call.broker.as_ref(), &request.auth_bytes).await {
+    match session.authenticate(&*call.broker, &request.auth_bytes).await {
         Ok(progress) => {
             let response = SaslAuthenticateResponse {
                 auth_bytes: Bytes::from(progress.message),

@@ -1,7 +1,7 @@
 //! The service of a connection: it decodes the header of each request, and starts its handler.
 
 use super::{
-    call::{Call, Scope, close},
+    call::{BrokerRef, Call, Scope, close},
     cluster,
     connection::ConnectionState,
     dispatch, dispatch_quorum, isolation, memory, sasl, serves_quorum,
@@ -19,7 +19,7 @@ use std::{sync::Arc, time::Duration};
 
 /// Serves the requests of one connection.
 pub struct ClientService {
-    broker: Arc<Broker>,
+    broker: BrokerRef,
     peer: Arc<Peer>,
     session: Session,
     scope: Scope,
@@ -59,7 +59,7 @@ impl ClientService {
     #[must_use]
     pub fn new(broker: Arc<Broker>, peer: Peer, session: Session, scope: Scope) -> Self {
         Self {
-            broker,
+            broker: broker.into(),
             peer: Arc::new(peer),
             session,
             scope,
@@ -79,7 +79,7 @@ impl ClientService {
     fn call(&self, key: ApiKey) -> Call {
         let arrived = self.broker.node.now();
         Call {
-            broker: Arc::clone(&self.broker),
+            broker: self.broker.clone(),
             peer: Arc::clone(&self.peer),
             client: self.session.client().clone(),
             scope: self.scope,
@@ -140,7 +140,7 @@ fn start_throttled(call: Call, frame: &RequestFrame, reservation: Reservation) -
     let Some(throttling) = Throttling::of(&call, call.frame_bytes) else {
         return dispatch(call, frame, reservation);
     };
-    let broker = Arc::clone(&call.broker);
+    let broker = call.broker.clone();
     let call = Call { throttling: Some(Arc::clone(&throttling)), ..call };
     throttling.measure(broker, dispatch(call, frame, reservation))
 }

@@ -1,8 +1,7 @@
 //! The quotas that a request uses. The response tells the client for how long it must pause, and the connection is not read for that time
 //! (KIP-219).
 
-use super::call::{Call, Scope};
-use crate::state::Broker;
+use super::call::{BrokerRef, Call, Scope};
 use klamm_evidence::QuotaKind;
 use klamm_metadata::decide::Refused;
 use klamm_monitor::history::millis;
@@ -44,7 +43,7 @@ impl Throttling {
     }
 
     /// Measures the time that the connection's task spends on the answer.
-    pub fn measure(self: Arc<Self>, broker: Arc<Broker>, mut answer: PendingAnswer) -> PendingAnswer {
+    pub fn measure(self: Arc<Self>, broker: BrokerRef, mut answer: PendingAnswer) -> PendingAnswer {
         self.spent.store(self.spent_until(broker.node.now()), Relaxed);
         Box::pin(poll_fn(move |context| {
             self.resumed.store(broker.node.now().0, Relaxed);

@@ -70,7 +70,7 @@ pub(super) fn review(broker: &Broker, is_enabled: bool) -> Vec<Job> {
     for (index, shard) in broker.shards.all().enumerate() {
         if shard.check_stall(now, blocked_threads.contains(&index)) {
             // the thread cannot tell waiting consumers that its partitions have moved
-            broker.fetches.sessions().read_all_again();
+            broker.fetches.sessions.read_all_again();
         }
     }
     jobs

@@ -3,15 +3,16 @@
 mod session;
 mod sweep;
 
-pub use session::{DuePartition, FetchSessions, ReadOutcome, ReportedOffsets, SessionFetch, SessionRequest};
+pub use session::{
+    DuePartition, FetchSessions, ReadOutcome, ReportedOffsets, SessionFetch, SessionHandle, SessionRequest,
+};
 
 use klamm_settings::{Settings, keys};
 use klamm_types::Str;
-use parking_lot::{Mutex, MutexGuard};
 
 /// The fetch sessions, and the settings for fetches.
 pub struct FetchContext {
-    sessions: Mutex<FetchSessions>,
+    pub sessions: FetchSessions,
     /// The maximum size of one response, in bytes (`fetch.max.bytes`).
     pub bytes_max: u32,
     /// True if consumers are sent to replicas in their rack (`replica.selector.class`).
@@ -26,19 +27,12 @@ impl FetchContext {
     pub fn new(settings: &Settings) -> Self {
         let slots = settings.read(keys::MAX_INCREMENTAL_FETCH_SESSION_CACHE_SLOTS) as usize;
         Self {
-            sessions: Mutex::new(
-                FetchSessions::new(slots).with_lag_max(settings.read(keys::REPLICA_LAG_TIME_MAX_MS)),
-            ),
+            sessions: FetchSessions::new(slots).with_lag_max(settings.read(keys::REPLICA_LAG_TIME_MAX_MS)),
             bytes_max: settings.read(keys::FETCH_MAX_BYTES),
             rack_aware: settings
                 .read(keys::REPLICA_SELECTOR_CLASS)
                 .is_some_and(|class| !class.trim().is_empty()),
             rack: crate::transit::own_rack(settings),
         }
-    }
-
-    /// The fetch sessions.
-    pub fn sessions(&self) -> MutexGuard<'_, FetchSessions> {
-        self.sessions.lock()
     }
 }

@@ -2,6 +2,8 @@
 //!
 //! A session knows which of its partitions are due, that is, may have something new. So the cost of a fetch grows with the changes, and not
 //! with the size of the session.
+//!
+//! Each session has its own lock. The lock of all sessions is needed only for a connection's first request in one.
 
 #[cfg(test)]
 mod tests;
@@ -11,7 +13,12 @@ use klamm_partition::{Interest, PartitionFetch, PartitionKey, Reader, Watch};
 use klamm_protocol::ErrorCode;
 use klamm_storage::Limit;
 use klamm_types::{Mono, Offset};
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use parking_lot::Mutex;
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, Weak},
+    time::Duration,
+};
 
 /// A session may be evicted for a new one after this time without a request (Kafka's `min.incremental.fetch.session.eviction.ms`).
 const EVICTABLE_AFTER: Duration = Duration::from_secs(120);
@@ -77,13 +84,35 @@ pub struct DuePartition {
     pub fetch: PartitionFetch,
     /// Passed to the log thread, which notifies it of changes.
     pub interest: Arc<Interest>,
+    reported: Option<ReportedOffsets>,
+    turn: u64,
+}
+
+impl DuePartition {
+    /// Returns true if the client's session has not received this high watermark.
+    pub fn lacks_high_watermark(&self, high_watermark: Offset) -> bool {
+        self.reported.is_none_or(|reported| reported.high_watermark != high_watermark)
+    }
+
+    /// Returns true if a follower's log starts before `log_start`, and its session has not received that.
+    pub fn lacks_log_start(&self, log_start: Offset) -> bool {
+        self.fetch.log_start < log_start
+            && self.reported.is_none_or(|reported| reported.log_start != log_start)
+    }
+}
+
+/// Refers to a session for as long as the broker keeps it. The default refers to none.
+#[derive(Clone, Debug, Default)]
+pub struct SessionHandle {
+    /// 0 without a session.
+    pub id: i32,
+    session: Weak<Mutex<Session>>,
 }
 
 /// The partitions to read for one request.
 #[derive(Debug)]
 pub struct SessionFetch {
-    /// The session id for the response. 0 without a session.
-    pub session: i32,
+    pub session: SessionHandle,
     /// True if the response leaves out unchanged partitions.
     pub incremental: bool,
     /// The partitions to read, by turn.
@@ -97,7 +126,7 @@ pub struct SessionFetch {
 pub struct FetchSessions {
     slots_max: usize,
     round_max: Duration,
-    sessions: BTreeMap<i32, Session>,
+    sessions: Mutex<BTreeMap<i32, Arc<Mutex<Session>>>>,
 }
 
 /// The fields of a fetch request that concern its session.
@@ -123,7 +152,7 @@ impl FetchSessions {
     /// Creates a cache for `slots_max` sessions (`max.incremental.fetch.session.cache.slots`).
     #[must_use]
     pub fn new(slots_max: usize) -> Self {
-        Self { slots_max, round_max: ROUND_MAX, sessions: BTreeMap::new() }
+        Self { slots_max, round_max: ROUND_MAX, sessions: Mutex::default() }
     }
 
     /// Reads each partition of a follower long before `replica.lag.time.max.ms` is over.
@@ -132,136 +161,64 @@ impl FetchSessions {
         Self { round_max: ROUND_MAX.min(lag_max / 4), ..self }
     }
 
-    /// The number of sessions.
-    #[must_use]
-    pub fn len(&self) -> usize {
-        self.sessions.len()
-    }
-
-    /// Returns true if there are no sessions.
-    #[must_use]
-    pub fn is_empty(&self) -> bool {
-        self.sessions.is_empty()
-    }
-
-    /// Finds or creates the session of a request. `random` returns the id of a new session.
+    /// Finds or creates the session of a request. `previous` is that of the connection's last request, and `random`
+    /// returns the id of a new session.
     ///
     /// # Errors
     /// `FETCH_SESSION_ID_NOT_FOUND`, `INVALID_FETCH_SESSION_EPOCH`, `FETCH_SESSION_TOPIC_ID_ERROR`.
     pub fn resolve(
-        &mut self,
+        &self,
         now: Mono,
         request: SessionRequest,
+        previous: &SessionHandle,
         random: impl FnOnce() -> u64,
     ) -> Result<SessionFetch, ErrorCode> {
+        let id = request.session;
         if request.epoch == FINAL_EPOCH || request.epoch == INITIAL_EPOCH {
-            self.sessions.remove(&request.session);
+            if id != 0 {
+                self.sessions.lock().remove(&id);
+            }
             return Ok(self.begin(now, request, random));
         }
-        let session = self.sessions.get_mut(&request.session).ok_or(ErrorCode::FetchSessionIdNotFound)?;
-        if session.next_epoch != request.epoch {
-            return Err(ErrorCode::InvalidFetchSessionEpoch);
-        }
-        if session.by_id != request.by_id && !(request.partitions.is_empty() && request.forgotten.is_empty())
-        {
-            return Err(ErrorCode::FetchSessionTopicIdError);
-        }
-        session.next_epoch = if request.epoch == i32::MAX { 1 } else { request.epoch + 1 };
-        session.used = now;
-        for key in &request.forgotten {
-            session.forget(key);
-        }
-        for (key, fetch) in request.partitions {
-            session.set_partition(key, fetch);
-        }
-        let swept = session.sweep.step(now, request.limit, &session.partitions);
-        session.due.extend(swept.into_iter().map(|(key, partition)| (partition.turn, key.clone())));
-        let (due, watch) = (session.due(), Arc::clone(&session.watch));
-        Ok(SessionFetch { session: request.session, incremental: true, due, watch })
-    }
 
-    /// The partitions of a session that are due now. `None` if the session does not exist any more.
-    pub fn due(&mut self, session: i32) -> Option<Vec<DuePartition>> {
-        self.sessions.get_mut(&session).map(Session::due)
-    }
+        let known = previous.session.upgrade().filter(|_| previous.id == id);
+        let shared = known.or_else(|| self.sessions.lock().get(&id).cloned());
+        let shared = shared.ok_or(ErrorCode::FetchSessionIdNotFound)?;
+        let mut session = shared.lock();
+        session.apply(now, request)?;
 
-    /// Leaves a partition out of the further reads of a waiting request, until it changes. The last read must have
-    /// found the client at the end, and these offsets. If they are news, the partition stays due for the response.
-    pub fn settle(&mut self, session: i32, key: &PartitionKey, offsets: ReportedOffsets) {
-        let Some(session) = self.sessions.get_mut(&session) else { return };
-        if let Some(partition) = session.partitions.get(key)
-            && partition.reported == Some(offsets)
-        {
-            session.due.remove(&partition.turn);
-        }
-    }
-
-    /// Makes all partitions of all sessions due, also for the requests that wait.
-    pub fn read_all_again(&mut self) {
-        self.sessions.values_mut().for_each(Session::make_all_due);
-    }
-
-    /// The same for the sessions of consumers.
-    pub fn read_consumers_again(&mut self) {
-        self.sessions
-            .values_mut()
-            .filter(|one| one.reader == Reader::Consumer)
-            .for_each(Session::make_all_due);
-    }
-
-    /// Returns true if the client of a session has not received this high watermark.
-    pub fn lacks_high_watermark(&self, session: i32, key: &PartitionKey, high_watermark: Offset) -> bool {
-        let partition = self.sessions.get(&session).and_then(|session| session.partitions.get(key));
-        let knows = |reported: ReportedOffsets| reported.high_watermark == high_watermark;
-        partition.is_some_and(|partition| !partition.reported.is_some_and(knows))
-    }
-
-    /// Returns true if the log of a session's follower starts before `log_start`, and the follower has not received it.
-    pub fn lacks_log_start(&self, session: i32, key: &PartitionKey, log_start: Offset) -> bool {
-        let partition = self.sessions.get(&session).and_then(|session| session.partitions.get(key));
-        let knows = |reported: ReportedOffsets| reported.log_start == log_start;
-        partition.is_some_and(|partition| {
-            partition.fetch.log_start < log_start && !partition.reported.is_some_and(knows)
+        Ok(SessionFetch {
+            session: SessionHandle { id, session: Arc::downgrade(&shared) },
+            incremental: true,
+            due: session.due(),
+            watch: Arc::clone(&session.watch),
         })
     }
 
-    /// Records the result of a read. Returns true if an incremental response must contain the partition.
-    pub fn record_result(
-        &mut self,
-        session: i32,
-        key: &PartitionKey,
-        reported: ReportedOffsets,
-        outcome: ReadOutcome,
-    ) -> bool {
-        let Some(session) = self.sessions.get_mut(&session) else { return true };
-        let Some(partition) = session.partitions.get_mut(key) else { return true };
-        let changed = partition.reported != Some(reported)
-            || matches!(outcome, ReadOutcome::Records | ReadOutcome::PreferredReplica | ReadOutcome::Error);
-        // after an error the client repeats the request, and needs the offsets again
-        partition.reported = (outcome != ReadOutcome::Error).then_some(reported);
-        match outcome {
-            ReadOutcome::Empty => drop(session.due.remove(&partition.turn)),
-            ReadOutcome::Records => {
-                session.due.remove(&partition.turn);
-                session.turns += 1;
-                partition.turn = session.turns;
-                session.due.insert(partition.turn, key.clone());
-            }
-            ReadOutcome::NoRoom | ReadOutcome::PreferredReplica | ReadOutcome::Error => {
-                drop(session.due.insert(partition.turn, key.clone()))
-            }
-        }
-        changed
+    /// Makes all partitions of all sessions due, also for the requests that wait.
+    pub fn read_all_again(&self) {
+        self.sessions.lock().values().for_each(|session| session.lock().make_all_due());
     }
 
-    fn begin(&mut self, now: Mono, request: SessionRequest, random: impl FnOnce() -> u64) -> SessionFetch {
+    /// The same for the sessions of consumers.
+    pub fn read_consumers_again(&self) {
+        for session in self.sessions.lock().values() {
+            let mut session = session.lock();
+            if session.reader == Reader::Consumer {
+                session.make_all_due();
+            }
+        }
+    }
+
+    fn begin(&self, now: Mono, request: SessionRequest, random: impl FnOnce() -> u64) -> SessionFetch {
         let watch = Arc::default();
         if request.epoch == FINAL_EPOCH {
             let due = without_repetitions(request.partitions).into_iter().map(|(key, fetch)| {
                 let interest = Interest::new(&watch, key.clone(), request.reader);
-                DuePartition { key, fetch, interest }
+                DuePartition { key, fetch, interest, reported: None, turn: 0 }
             });
-            return SessionFetch { session: 0, incremental: false, due: due.collect(), watch };
+            let session = SessionHandle::default();
+            return SessionFetch { session, incremental: false, due: due.collect(), watch };
         }
         let mut session = Session {
             by_id: request.by_id,
@@ -281,27 +238,66 @@ impl FetchSessions {
         SessionFetch { session: self.insert(now, session, random()), incremental: false, due, watch }
     }
 
-    /// Stores a session under a new id. Returns 0 if there is no room: the client goes on without a session, as with Kafka.
-    fn insert(&mut self, now: Mono, session: Session, random: u64) -> i32 {
-        if self.sessions.len() >= self.slots_max && !self.evict(now) {
-            return 0;
+    /// Stores a session under a new id. If there is no room, the client goes on without a session, as with Kafka.
+    fn insert(&self, now: Mono, session: Session, random: u64) -> SessionHandle {
+        let mut sessions = self.sessions.lock();
+        if sessions.len() >= self.slots_max {
+            let oldest = sessions.iter().map(|(id, session)| (session.lock().used, *id)).min();
+            let Some((_, id)) = oldest.filter(|(used, _)| now.since(*used) >= EVICTABLE_AFTER) else {
+                return SessionHandle::default();
+            };
+            sessions.remove(&id);
         }
+
         let mut id = (random & 0x7fff_ffff) as i32;
-        while id == 0 || self.sessions.contains_key(&id) {
+        while id == 0 || sessions.contains_key(&id) {
             id = id.wrapping_add(1) & i32::MAX;
         }
-        self.sessions.insert(id, session);
-        id
+        let session = sessions.entry(id).or_insert(Arc::new(Mutex::new(session)));
+        SessionHandle { id, session: Arc::downgrade(session) }
+    }
+}
+
+impl SessionHandle {
+    /// The partitions that a waiting request reads after a change. `None` if there is no session.
+    ///
+    /// `at_end` has those whose last read found the client at the end, with the offsets of that read. They are left
+    /// out until they change, unless the offsets are news for the response.
+    pub fn due_again<'a>(
+        &self,
+        at_end: impl Iterator<Item = (&'a DuePartition, ReportedOffsets)>,
+    ) -> Option<Vec<DuePartition>> {
+        let shared = self.session.upgrade()?;
+        let mut session = shared.lock();
+        for (partition, _) in at_end.filter(|(partition, offsets)| partition.reported == Some(*offsets)) {
+            session.due.remove(&partition.turn);
+        }
+
+        Some(session.due())
     }
 
-    fn evict(&mut self, now: Mono) -> bool {
-        let oldest = self.sessions.iter().min_by_key(|(_, session)| session.used);
-        match oldest {
-            Some((&id, session)) if now.since(session.used) >= EVICTABLE_AFTER => {
-                self.sessions.remove(&id).is_some()
+    /// Records the result of a read. Returns true if an incremental response must contain the partition.
+    pub fn record_result(&self, key: &PartitionKey, reported: ReportedOffsets, outcome: ReadOutcome) -> bool {
+        let Some(shared) = self.session.upgrade() else { return true };
+        let session = &mut *shared.lock();
+        let Some(partition) = session.partitions.get_mut(key) else { return true };
+        let changed = partition.reported != Some(reported)
+            || matches!(outcome, ReadOutcome::Records | ReadOutcome::PreferredReplica | ReadOutcome::Error);
+        // after an error the client repeats the request, and needs the offsets again
+        partition.reported = (outcome != ReadOutcome::Error).then_some(reported);
+        match outcome {
+            ReadOutcome::Empty => drop(session.due.remove(&partition.turn)),
+            ReadOutcome::Records => {
+                session.due.remove(&partition.turn);
+                session.turns += 1;
+                partition.turn = session.turns;
+                session.due.insert(partition.turn, key.clone());
             }
-            _ => false,
+            ReadOutcome::NoRoom | ReadOutcome::PreferredReplica | ReadOutcome::Error => {
+                drop(session.due.insert(partition.turn, key.clone()))
+            }
         }
+        changed
     }
 }
 
@@ -328,6 +324,26 @@ fn without_repetitions(
 }
 
 impl Session {
+    fn apply(&mut self, now: Mono, request: SessionRequest) -> Result<(), ErrorCode> {
+        if self.next_epoch != request.epoch {
+            return Err(ErrorCode::InvalidFetchSessionEpoch);
+        }
+        if self.by_id != request.by_id && !(request.partitions.is_empty() && request.forgotten.is_empty()) {
+            return Err(ErrorCode::FetchSessionTopicIdError);
+        }
+        self.next_epoch = if request.epoch == i32::MAX { 1 } else { request.epoch + 1 };
+        self.used = now;
+        for key in &request.forgotten {
+            self.forget(key);
+        }
+        for (key, fetch) in request.partitions {
+            self.set_partition(key, fetch);
+        }
+        let swept = self.sweep.step(now, request.limit, &self.partitions);
+        self.due.extend(swept.into_iter().map(|(key, partition)| (partition.turn, key.clone())));
+        Ok(())
+    }
+
     fn set_partition(&mut self, key: PartitionKey, fetch: PartitionFetch) {
         if let Some(partition) = self.partitions.get_mut(&key) {
             // A follower whose log still starts earlier has not applied the log start of the last response. It must be sent again.
@@ -369,6 +385,8 @@ impl Session {
                 key: key.clone(),
                 fetch: partition.fetch.clone(),
                 interest: Arc::clone(&partition.interest),
+                reported: partition.reported,
+                turn: partition.turn,
             })
             .collect()
     }

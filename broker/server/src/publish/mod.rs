@@ -130,7 +130,7 @@ impl Publisher {
         let sends_consumers_away = broker.fetches.rack_aware && replicas.is_out_of_sync(&delta);
         broker.metadata.set_image(image);
         if sends_consumers_away {
-            broker.fetches.sessions().read_consumers_again();
+            broker.fetches.sessions.read_consumers_again();
         }
         broker.shares.follow_metadata(&**broker, &delta);
         if is_broker_changed {

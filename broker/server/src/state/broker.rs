@@ -234,7 +234,7 @@ impl Broker {
         partition: PartitionIndex,
         role: RequiredRole,
     ) -> Result<LocalPartition, ErrorCode> {
-        let image = self.metadata.image();
+        let image = self.metadata.peek();
         let topic = image.topic(topic).ok_or(ErrorCode::UnknownTopicOrPartition)?;
         self.local_partition(topic, partition, role)
     }
@@ -249,7 +249,7 @@ impl Broker {
         partition: PartitionIndex,
         role: RequiredRole,
     ) -> Result<LocalPartition, ErrorCode> {
-        let image = self.metadata.image();
+        let image = self.metadata.peek();
         let topic = image.topic_by_id(TopicId(topic)).ok_or(ErrorCode::UnknownTopicId)?;
         self.local_partition(topic, partition, role)
     }
@@ -270,7 +270,8 @@ impl Broker {
             return Err(ErrorCode::NotLeaderOrFollower);
         }
         let id = TopicIdPartition { topic: topic.id, partition };
-        let internal = is_internal(&topic.name) || self.registry.is_some() && topic.name == SCHEMAS;
+        let internal = topic.name.bytes().starts_with(b"_")
+            && (is_internal(&topic.name) || self.registry.is_some() && topic.name == SCHEMAS);
         Ok(LocalPartition { id, shard: self.shards.index_of(id), internal })
     }
 }

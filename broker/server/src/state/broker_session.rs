@@ -1,9 +1,9 @@
 //! The registration of this broker with the active controller, its session and its lease.
 
 use crate::mutants;
+use arc_swap::ArcSwap;
 use klamm_metadata::{isolation::Contact, lease::Standing};
 use klamm_types::{BrokerEpoch, Mono};
-use parking_lot::RwLock;
 use std::sync::{
     Arc,
     atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering},
@@ -21,8 +21,9 @@ pub struct BrokerSession {
     /// Another node has said so, or has named a successor, since the last extension.
     is_fenced: AtomicBool,
     changes: Arc<Notify>,
-    contact: RwLock<Contact>,
-    isolations: Arc<Notify>,
+    contact: ArcSwap<Contact>,
+    /// Each request waits for one of them. There are several, so that not all cores share one lock.
+    isolations: [Arc<Notify>; 32],
 }
 
 impl Default for BrokerSession {
@@ -34,8 +35,8 @@ impl Default for BrokerSession {
             lease_end: AtomicU64::new(0),
             is_fenced: AtomicBool::new(false),
             changes: Arc::default(),
-            contact: RwLock::default(),
-            isolations: Arc::default(),
+            contact: ArcSwap::default(),
+            isolations: Default::default(),
         }
     }
 }
@@ -90,22 +91,24 @@ impl BrokerSession {
     }
 
     pub(crate) fn contact(&self) -> Contact {
-        *self.contact.read()
+        **self.contact.load()
     }
 
     /// Returns the previous contact.
     pub(crate) fn replace_contact(&self, contact: Contact) -> Contact {
-        let before = std::mem::replace(&mut *self.contact.write(), contact);
+        let before = *self.contact.swap(Arc::new(contact));
         if contact == Contact::Isolated && before != contact {
-            self.isolations.notify_waiters();
+            self.isolations.iter().for_each(|one| one.notify_waiters());
         }
 
         before
     }
 
-    /// Completes when the broker becomes isolated after this call.
-    pub(crate) fn next_isolation(&self) -> OwnedNotified {
-        Arc::clone(&self.isolations).notified_owned()
+    /// Completes when the broker becomes isolated after this call. `client_port` only spreads the connections.
+    pub(crate) fn next_isolation(&self, client_port: u16) -> OwnedNotified {
+        // Linux gives outgoing connections even ports.
+        let index = usize::from(client_port / 2) % self.isolations.len();
+        Arc::clone(&self.isolations[index]).notified_owned()
     }
 
     /// The end of the session by the last heartbeat that was answered.

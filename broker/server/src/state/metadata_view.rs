@@ -1,19 +1,19 @@
 //! The committed metadata as this broker has applied it.
 
 use crate::mutants;
+use arc_swap::{ArcSwap, Guard};
 use klamm_metadata::Image;
 use klamm_types::{BrokerId, LeaderEpoch, Mono, PartitionIndex, Str, TopicId, Uuid};
 use klamm_world::World;
-use parking_lot::RwLock;
 use std::sync::Arc;
 use tokio::sync::{Notify, futures::Notified};
 
 /// The newest metadata image, and the tasks that wait for a newer one.
 pub struct MetadataView {
     world: World,
-    image: RwLock<Arc<Image>>,
+    image: ArcSwap<Image>,
     /// The image that the log threads are applying, or else the same as `image`.
-    next_image: RwLock<Arc<Image>>,
+    next_image: ArcSwap<Image>,
     changed: Notify,
 }
 
@@ -34,24 +34,31 @@ impl MetadataView {
     /// Creates a view with an empty image.
     #[must_use]
     pub fn new(world: World) -> Self {
-        Self { world, image: RwLock::default(), next_image: RwLock::default(), changed: Notify::new() }
+        Self { world, image: ArcSwap::default(), next_image: ArcSwap::default(), changed: Notify::new() }
     }
 
     /// The newest image.
     #[must_use]
     pub fn image(&self) -> Arc<Image> {
-        Arc::clone(&self.image.read())
+        self.image.load_full()
+    }
+
+    /// Like [`MetadataView::image`], without a write to its reference count, which all cores share. It is for the
+    /// steps of each produce and fetch request. Do not keep it across an `await`: a thread has only a few of these.
+    #[must_use]
+    pub fn peek(&self) -> Guard<Arc<Image>> {
+        self.image.load()
     }
 
     /// Announces the image that the log threads get next. They refuse waiting requests while they apply it, and these responses must name
     /// its leaders.
     pub fn set_next_image(&self, image: Arc<Image>) {
-        *self.next_image.write() = image;
+        self.next_image.store(image);
     }
 
     /// Replaces the image. The log threads must have applied it before: requests may name its partitions at once.
     pub fn set_image(&self, image: Arc<Image>) {
-        *self.image.write() = image;
+        self.image.store(image);
         self.recheck_waiters();
     }
 
@@ -89,7 +96,7 @@ impl MetadataView {
         partition: PartitionIndex,
     ) -> Option<(BrokerId, LeaderEpoch)> {
         let image = if mutants::NameFormerLeader.active() { &self.image } else { &self.next_image };
-        let image = image.read();
+        let image = image.load();
         let topic = if id.is_zero() { image.topic(name) } else { image.topic_by_id(TopicId(id)) };
         let partition = topic?.partition(partition)?;
         Some((partition.leader, partition.leader_epoch))

@@ -7,7 +7,7 @@ use klamm_log::{
     first_doubt, should_roll,
 };
 use klamm_records::{BatchHeader, Batches, NO_TIMESTAMP, PatchedBatch, TimestampType, ValidatedBatch};
-use klamm_types::{Bytes, LeaderEpoch, Now, Offset, ProducerId, Wall};
+use klamm_types::{Bytes, LeaderEpoch, Mono, Now, Offset, ProducerId, Wall};
 use smallvec::SmallVec;
 use std::io::IoSlice;
 
@@ -309,7 +309,7 @@ impl<'a> Append<'a> {
             return;
         }
         self.log.active().last_write = self.now.wall;
-        if let Err(error) = self.log.write_run(&run) {
+        if let Err(error) = self.log.write_run(self.now.mono, &run) {
             for (id, before) in run.undo.into_iter().rev() {
                 self.log.producers.restore(id, before);
             }
@@ -330,7 +330,7 @@ impl<'a> Append<'a> {
 }
 
 impl Log {
-    fn write_run(&mut self, run: &Run) -> Result<(), StorageError> {
+    fn write_run(&mut self, now: Mono, run: &Run) -> Result<(), StorageError> {
         let pieces: SmallVec<[IoSlice<'_>; 16]> = run.batches.iter().flat_map(PatchedBatch::pieces).collect();
         let place = place!(self);
         let active = self.segments.last_mut().expect("a log has at least one segment");
@@ -342,7 +342,7 @@ impl Log {
         }
         active.queue_write_back(&self.device.write_back, run.bytes);
         for batch in &run.batches {
-            self.add_batch(batch.header());
+            self.add_batch(now, batch);
         }
         for ended in &run.ended {
             self.end_transaction(self.segments.len() - 1, ended);
@@ -359,7 +359,9 @@ impl Log {
     }
 
     /// Adds a batch that is at the end of the active segment's file.
-    fn add_batch(&mut self, header: &BatchHeader) {
+    fn add_batch(&mut self, now: Mono, batch: &PatchedBatch) {
+        let header = batch.header();
+        let ticket = self.recent.as_ref().and_then(|recent| recent.keep(&batch.pieces()));
         self.assign_epoch_at(header.leader_epoch, header.base_offset);
         if header.attributes.is_transactional() {
             self.transactions.end = header.next_offset();
@@ -368,7 +370,7 @@ impl Log {
         let active = self.segments.last_mut().expect("a log has at least one segment");
         let (base, next, position, size) =
             (header.base_offset, header.next_offset(), active.size, header.size_bytes);
-        self.tail.push(TailBatch { base, next, position, size });
+        self.tail.push(TailBatch { base, next, position, size, appended: now, ticket });
         active.add_batch(header, interval);
         self.end = next;
     }

@@ -94,6 +94,8 @@ pub struct Log {
     /// Offsets of the producer snapshots in the directory, ascending.
     snapshots: Vec<Offset>,
     tail: Tail,
+    /// Set once a reader has reached the end of the log.
+    recent: Option<crate::RecentBatches>,
     /// A failed write may have left bytes after the active segment's size.
     torn: bool,
     /// The directory's checkpoint file may have a high watermark beyond the log end.

@@ -106,6 +106,7 @@ impl Log {
             opened_at: parameters.now.mono,
             snapshots: Vec::new(),
             tail: Tail::default(),
+            recent: None,
             torn: false,
             has_stale_checkpoint: false,
             directory_dirty: false,

@@ -1,11 +1,16 @@
 //! Positions of the last batches in the active segment. Reads at the log end need no index and no search in the file.
 
 use super::Log;
-use klamm_types::Offset;
-use std::collections::VecDeque;
+use crate::recent::{RecentBatches, Ticket};
+use klamm_types::{Bytes, FileSlice, Mono, Offset};
+use smallvec::SmallVec;
+use std::{collections::VecDeque, time::Duration};
 
 /// Number of batches to remember: as many as a follower may lag behind in one round trip.
 const BATCHES_KEPT: usize = 32;
+
+/// A later reader gets a batch from the file, and so notices if it is damaged there.
+const RECENT_MAX: Duration = Duration::from_secs(1);
 
 /// An offset and its position in a segment's file, if that is known.
 #[derive(Clone, Copy, Debug)]
@@ -21,6 +26,9 @@ pub(super) struct TailBatch {
     pub(super) next: Offset,
     pub(super) position: u64,
     pub(super) size: u32,
+    pub(super) appended: Mono,
+    /// Set if the batch was copied into [`RecentBatches`].
+    pub(super) ticket: Option<Ticket>,
 }
 
 /// The last batches of the active segment, oldest first.
@@ -60,6 +68,46 @@ impl Tail {
 }
 
 impl Log {
+    /// Notes a read at `offset`. Once a reader is at the end of the log, new batches are copied into `recent`.
+    pub fn note_reader(&mut self, offset: Offset, recent: &RecentBatches) {
+        if self.recent.is_none() && (offset == self.end || self.tail.find(offset).is_some()) {
+            self.recent = Some(recent.clone());
+        }
+    }
+
+    /// Returns the bytes of `records` if all of them are still in memory. `records` must be the result of the last
+    /// [`Log::read`] at `offset`, with no change of the log since.
+    #[must_use]
+    pub fn recent_bytes(
+        &self,
+        now: Mono,
+        offset: Offset,
+        records: &FileSlice,
+    ) -> Option<SmallVec<[Bytes; 4]>> {
+        let recent = self.recent.as_ref()?;
+        let first = self.tail.find(offset).filter(|first| first.position == records.position)?;
+        if now.since(first.appended) > RECENT_MAX {
+            return None;
+        }
+
+        let mut pieces = SmallVec::new();
+        let mut missing = records.length;
+        for batch in self.tail.0.iter().skip_while(|batch| batch.position < first.position) {
+            if missing == 0 {
+                break;
+            }
+            let mut bytes = recent.get(batch.ticket?)?;
+            debug_assert_eq!(bytes.len(), batch.size as usize, "a ticket belongs to one batch");
+
+            bytes.truncate(missing as usize);
+            missing -= bytes.len() as u32;
+            pieces.push(bytes);
+        }
+
+        debug_assert_eq!(missing, 0, "the tail reaches to the end of the log");
+        Some(pieces)
+    }
+
     /// Returns `offset` with its position, if that is known without a read.
     pub(super) fn mark(&mut self, offset: Offset) -> Mark {
         let end = self.end;

@@ -6,7 +6,8 @@ use klamm_records::{
     TimestampType, ValidatedBatch,
 };
 use klamm_storage::{
-    AppendError, CleanupPolicy, Limit, Log, LogConfig, LogDir, Origin, ReadError, StorageError,
+    AppendError, CleanupPolicy, Limit, Log, LogConfig, LogDir, Origin, ReadError, RecentBatches,
+    StorageError, read_slice,
 };
 use klamm_types::{LeaderEpoch, Now, Offset, ProducerId, Uuid, Wall};
 use std::sync::Arc;
@@ -38,6 +39,41 @@ fn reads_the_batch_that_contains_the_offset() {
     assert!(nothing.records.is_none(), "the first batch does not fit");
     let all: Vec<_> = (0..200).map(|index| (5 * index, 0)).collect();
     assert_eq!(batches_from(&mut log, 0), all);
+}
+
+#[test]
+fn recent_bytes_are_those_of_the_file_also_after_a_truncation_or_a_roll() {
+    let folder = Folder::new();
+    let (_dir, mut log) = open(&folder, LogConfig::default());
+    let recent = RecentBatches::default();
+    // Returns the offsets whose reads come from memory.
+    let in_memory = |log: &mut Log, max_bytes| {
+        let is_in_memory = |offset: &i64| {
+            let slice = log.read(Offset(*offset), Limit::End, max_bytes, true).unwrap().records.unwrap();
+            let bytes = log.recent_bytes(now(0).mono, Offset(*offset), &slice).map(|pieces| pieces.concat());
+            bytes.inspect(|bytes| assert_eq!(*bytes, read_slice(&slice).unwrap())).is_some()
+        };
+        Vec::from_iter((0..4).filter(is_in_memory))
+    };
+
+    append(&mut log, batch(1, 100, 0)).unwrap();
+    log.note_reader(log.end(), &recent);
+    for size in [200, 300, 400] {
+        append(&mut log, batch(1, size, 0)).unwrap();
+    }
+    for max_bytes in [1, 500, u32::MAX] {
+        assert_eq!(in_memory(&mut log, max_bytes), [1, 2, 3], "the first batch had no reader");
+    }
+
+    drop(log.truncate_to(Offset(2), now(0)).unwrap());
+    append(&mut log, batch(1, 300, 7)).unwrap();
+    assert_eq!(log.end(), Offset(3));
+    append(&mut log, batch(1, 100_000, 7)).unwrap();
+    assert_eq!(in_memory(&mut log, 1), [2]);
+    assert_eq!(in_memory(&mut log, u32::MAX), [0; 0], "each read has the large batch");
+
+    log.roll(now(0)).unwrap();
+    assert_eq!(in_memory(&mut log, 1), [0; 0]);
 }
 
 #[test]

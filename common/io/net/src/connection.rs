@@ -119,14 +119,15 @@ pub(crate) async fn run(
             match next_frame(&world, &mut frames, &mut idle, context, &pipeline, budget, &mut *service).await
             {
                 Ok(Some((frame, reservation))) => {
-                    count(&counters.received_bytes, frame.len() as u64);
+                    let bytes = frame.len();
+                    count(&counters.received_bytes, bytes as u64);
                     let Some(login) = service.log_in(&frame) else {
-                        pipeline.push(service.start(frame, reservation));
+                        pipeline.push(service.start(frame, reservation), bytes);
                         continue;
                     };
                     let answer = login.await;
                     let is_last = matches!(answer, Answer::Close(_) | Answer::SendAndClose(..));
-                    pipeline.push(Box::pin(ready(answer)));
+                    pipeline.push(Box::pin(ready(answer)), bytes);
                     if is_last {
                         return;
                     }
@@ -154,7 +155,7 @@ pub(crate) async fn run(
     }
     match revocation {
         Some(revoked) => {
-            futures::future::select(pin!(revoked.wait()), running).await;
+            futures::future::select(pin!(revoked.wait_quietly()), running).await;
         }
         None => running.await,
     }
@@ -179,10 +180,12 @@ async fn next_frame(
         }
     }
     let length = frames.read_length().await?;
-    let reservation = match budget.try_reserve(length) {
+    // The receive buffer is there anyway. So small requests need no write to the budget, which all connections share,
+    // and heartbeats, votes and requests for metadata never wait.
+    let fits_buffer = length + pipeline.request_bytes() <= BUFFER_BYTES;
+    let reservation = if fits_buffer { Some(Reservation::default()) } else { budget.try_reserve(length) };
+    let reservation = match reservation {
         Some(reservation) => reservation,
-        // the receive buffer is there anyway, so heartbeats, votes and requests for metadata need not wait
-        None if length <= BUFFER_BYTES && pipeline.is_empty() => Reservation::default(),
         None if length < 2 || !service.is_authenticated() => budget.reserve(length).await,
         None => wait_for_memory(world, frames, limits, service).await?,
     };

@@ -22,7 +22,7 @@ impl<'a> IdleWait<'a> {
         let timer_end = clock.mono().plus(idle_max);
         let timer = clock.sleep_until(timer_end);
 
-        Self { clock, idle_max, timer, timer_end, shutdown: Box::pin(shutdown.wait()) }
+        Self { clock, idle_max, timer, timer_end, shutdown: Box::pin(shutdown.wait_quietly()) }
     }
 
     /// Waits until a request begins. Returns false if the connection was idle for too long or the listener shuts down;
@@ -116,7 +116,7 @@ mod tests {
         }
         assert_eq!(clock.timers.load(Relaxed), 1, "all requests share a timer");
 
-        pipeline.push(Box::pin(pending()));
+        pipeline.push(Box::pin(pending()), 0);
         let mut wait = pin!(idle.next_request(&mut frames, &pipeline));
         (50..1000).find(|&now| {
             if now == answered_at {

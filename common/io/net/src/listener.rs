@@ -5,7 +5,11 @@ use crate::{
     limits::count,
     tls::{ClientNames, TlsAcceptor, is_end_of_probe},
 };
-use futures::future::{Either, select};
+use futures::{
+    StreamExt,
+    future::{Either, select},
+    stream::FuturesUnordered,
+};
 use klamm_types::{SecurityProtocol, Str};
 use klamm_world::{Connection, Listener, World};
 use std::{
@@ -39,6 +43,12 @@ impl ShutdownSignal {
     /// Waits for [`ShutdownSignal::close`].
     pub async fn wait(&self) {
         let _ = self.0.acquire().await; // there are no permits: it returns an error after close()
+    }
+
+    /// Like [`ShutdownSignal::wait`], for a task that is polled for each request. A poll takes no lock that other
+    /// waiters share, because the set polls its future again only after that has been woken.
+    pub(crate) async fn wait_quietly(&self) {
+        FuturesUnordered::from_iter([self.wait()]).next().await;
     }
 
     /// Returns true after [`ShutdownSignal::close`].

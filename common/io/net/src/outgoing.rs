@@ -13,39 +13,37 @@ pub(crate) struct Outgoing<'a> {
     sink: &'a mut dyn ByteSink,
     counters: &'a Counters,
     chunks: Vec<Chunk>,
-    bytes: usize,
 }
 
 impl<'a> Outgoing<'a> {
     pub(crate) fn new(sink: &'a mut dyn ByteSink, counters: &'a Counters) -> Self {
-        Self { sink, counters, chunks: Vec::new(), bytes: 0 }
+        Self { sink, counters, chunks: Vec::new() }
     }
 
     /// Adds a response. A small one is sent by the next call of [`Self::flush`] or [`Self::flush_unless_ready`].
     pub(crate) async fn push(&mut self, mut response: Vec<Chunk>) -> io::Result<()> {
-        self.bytes += chunks_len(&response);
         if self.chunks.is_empty() {
             self.chunks = response;
         } else {
             self.chunks.append(&mut response);
         }
 
-        if self.bytes >= GATHERED_BYTES_MAX { self.flush().await } else { Ok(()) }
+        if chunks_len(&self.chunks) >= GATHERED_BYTES_MAX { self.flush().await } else { Ok(()) }
     }
 
     pub(crate) async fn flush(&mut self) -> io::Result<()> {
         let chunks = std::mem::take(&mut self.chunks);
         if !chunks.is_empty() {
             send_all(self.sink, &chunks).await?;
-            count(&self.counters.sent_bytes, std::mem::take(&mut self.bytes) as u64);
+            count(&self.counters.sent_bytes, chunks_len(&chunks) as u64);
         }
         Ok(())
     }
 
     /// Returns the result of `next`. If that must wait, the gathered responses do not wait with it.
     ///
-    /// `next` goes on during the flush. It may have a place in the queue of a lock by then, which a client that does not
-    /// read would keep forever. It also finishes if the flush fails, so that no request is left half done.
+    /// `next` goes on during the flush. It may have a place in the queue of a lock by then, which a client that does
+    /// not read would keep forever. It also finishes if the flush fails, so that no request is left half done.
     pub(crate) async fn flush_unless_ready<T>(&mut self, next: impl Future<Output = T>) -> io::Result<T> {
         let mut next = pin!(next);
         if self.chunks.is_empty() {

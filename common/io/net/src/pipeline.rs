@@ -22,7 +22,8 @@ pub(crate) struct Pipeline {
 #[derive(Default)]
 struct State {
     answers: VecDeque<PendingAnswer>,
-    unanswered: usize,
+    /// The size of each request that is in progress.
+    unanswered: VecDeque<usize>,
     /// The reading half waits for [`Pipeline::wait_for_room`].
     is_blocked: bool,
     /// The reading half has ended.
@@ -40,16 +41,16 @@ impl Pipeline {
     pub(crate) async fn wait_for_room(&self) {
         poll_fn(|_| {
             let mut state = self.state();
-            state.is_blocked = state.unanswered >= self.unanswered_max;
+            state.is_blocked = state.unanswered.len() >= self.unanswered_max;
             if state.is_blocked { Poll::Pending } else { Poll::Ready(()) }
         })
         .await
     }
 
     /// Adds a request. Called by the reading half.
-    pub(crate) fn push(&self, answer: PendingAnswer) {
+    pub(crate) fn push(&self, answer: PendingAnswer, request_bytes: usize) {
         let mut state = self.state();
-        state.unanswered += 1;
+        state.unanswered.push_back(request_bytes);
         state.answers.push_back(answer);
     }
 
@@ -71,7 +72,7 @@ impl Pipeline {
 
     /// Removes the request whose answer [`Pipeline::next`] has returned. Called by the writing half.
     pub(crate) fn finish_request(&self) {
-        self.state().unanswered -= 1;
+        self.state().unanswered.pop_front();
     }
 
     /// Lets the reading half wait. Called by the writing half.
@@ -86,7 +87,12 @@ impl Pipeline {
 
     /// Returns true if no request is in progress.
     pub(crate) fn is_empty(&self) -> bool {
-        self.state().unanswered == 0
+        self.state().unanswered.is_empty()
+    }
+
+    /// The size of the requests that are in progress.
+    pub(crate) fn request_bytes(&self) -> usize {
+        self.state().unanswered.iter().sum()
     }
 
     /// Runs both halves until the writing half ends. Requests in progress are completed after the reading half has ended.
@@ -101,7 +107,7 @@ impl Pipeline {
                     return Poll::Ready(());
                 }
                 let state = self.state();
-                let has_room = state.is_blocked && state.unanswered < self.unanswered_max;
+                let has_room = state.is_blocked && state.unanswered.len() < self.unanswered_max;
                 if is_complete || !has_room {
                     return Poll::Pending;
                 }
@@ -144,7 +150,7 @@ mod tests {
             for _ in 0..requests {
                 pipeline.wait_for_room().await;
                 started.fetch_add(1, Ordering::Relaxed);
-                pipeline.push(Box::pin(async { Answer::Nothing }));
+                pipeline.push(Box::pin(async { Answer::Nothing }), 0);
                 let under_way = started.load(Ordering::Relaxed) - answered.load(Ordering::Relaxed);
                 assert!(under_way <= unanswered_max);
             }

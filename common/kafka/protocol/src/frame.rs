@@ -105,7 +105,7 @@ fn start_frame(head: Size, body: Size) -> Result<Writer, EncodeError> {
     let length = head.total + body.total;
     let size = i32::try_from(length).map_err(|_| EncodeError::TooLong { length })?;
     let copied = 4 + head.copied + body.copied;
-    let mut writer = Writer::with_room(Size { total: 4 + length, copied, pieces: head.pieces + body.pieces });
+    let mut writer = Writer::for_frame(Size { total: 4 + length, copied, pieces: head.pieces + body.pieces });
     writer.put_i32(size);
     Ok(writer)
 }

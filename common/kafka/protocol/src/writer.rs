@@ -3,10 +3,19 @@
 
 use crate::{EncodeError, Records};
 use klamm_types::{BufMut, Bytes, BytesMut, Chunk, Str, Uuid};
+use std::cell::RefCell;
 
 /// Byte strings of at least this length become separate chunks. For shorter ones, a copy is cheaper than another
 /// entry in a vectored write.
 const SHARED_FROM: usize = 2048;
+
+/// A frame that waits for a slow client keeps its whole block, so blocks are small.
+const BLOCK_BYTES: usize = 8 << 10;
+
+thread_local! {
+    /// The unused part of the block for the frames of this thread.
+    static BLOCK: RefCell<BytesMut> = RefCell::default();
+}
 
 pub(crate) type EncodeResult = Result<(), EncodeError>;
 
@@ -35,6 +44,23 @@ impl Writer {
         // copied bytes lie before, between and after the separate chunks
         let chunks = Vec::with_capacity(2 * size.pieces + 1);
         Self { buffer: BytesMut::with_capacity(size.copied), chunks }
+    }
+
+    /// Like [`Writer::with_room`], for a message that is dropped as soon as it is sent. Small ones share a block of
+    /// their thread, which is used again when all of them are dropped.
+    pub(crate) fn for_frame(size: Size) -> Self {
+        if size.copied > BLOCK_BYTES / 4 {
+            return Self::with_room(size);
+        }
+
+        let buffer = BLOCK.with_borrow_mut(|block| {
+            if block.capacity() < size.copied && !block.try_reclaim(size.copied) {
+                *block = BytesMut::with_capacity(BLOCK_BYTES);
+            }
+            let rest = block.split_off(size.copied);
+            std::mem::replace(block, rest)
+        });
+        Self { buffer, chunks: Vec::with_capacity(2 * size.pieces + 1) }
     }
 
     /// Returns the message as chunks.

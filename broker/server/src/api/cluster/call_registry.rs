@@ -5,7 +5,7 @@ use klamm_private::{RegistryCall, RegistryReply};
 use klamm_registry_server::{Code, refuse};
 
 pub async fn handle(call: &Call, request: RegistryCall) -> RegistryReply {
-    match registry::of(&call.broker) {
+    match registry::of(call.broker.shared()) {
         Some(registry) => Box::pin(registry.serve_member(&call.client, request)).await,
         None => refuse(Code::Off, "The schema registry is off: klamm.registry.listener is not set."),
     }

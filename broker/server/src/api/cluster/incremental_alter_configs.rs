@@ -68,7 +68,7 @@ pub async fn decide(
         return Ok(response);
     }
 
-    let (broker, allowed) = (Arc::clone(&call.broker), Arc::clone(&call));
+    let (broker, allowed) = (Arc::clone(call.broker.shared()), Arc::clone(&call));
     let request = Arc::new(request);
     let shared = Arc::clone(&request);
     let controller = call.controller();

@@ -71,7 +71,7 @@ pub(super) async fn check_changes(
         return Ok(());
     }
     check_broker(kind, name, call.broker.node.id)?;
-    certificates::check_changes(&call.broker, changes).await
+    certificates::check_changes(call.broker.shared(), changes).await
 }
 
 /// The broker writes dead letters with its own permissions, so naming a topic needs the permission to write to it.

@@ -41,7 +41,7 @@ pub async fn decide(
         }
     }
 
-    let broker = Arc::clone(&call.broker);
+    let broker = Arc::clone(call.broker.shared());
     let controller = call.controller();
     let decided = controller.decide(move |image| {
         match update_features(image, broker.node.settings.values(), &updates) {

@@ -51,7 +51,7 @@ pub fn open(call: &Call, request: EnvelopeRequest) -> Result<(Arc<Call>, Request
     let address = SocketAddr::new(address, 0);
     let peer = Peer { address, identity: None, subject: None, ..Peer::clone(&call.peer) };
     let inner = Arc::new(Call {
-        broker: Arc::clone(&call.broker),
+        broker: call.broker.clone(),
         peer: Arc::new(peer),
         client,
         scope: Scope::Controller,

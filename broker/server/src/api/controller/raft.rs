@@ -55,7 +55,7 @@ async fn hand_over(call: &Call, request: &EndQuorumEpochRequest) -> EndQuorumEpo
             ));
         }
     }
-    match call.broker.hand_over(&led).await {
+    match call.broker.shared().hand_over(&led).await {
         true => answer(ErrorCode::None),
         false => answer(ErrorCode::RequestTimedOut),
     }

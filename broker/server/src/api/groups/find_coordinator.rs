@@ -99,7 +99,7 @@ async fn coordinator_of(
     let unavailable = |message| (ErrorCode::CoordinatorNotAvailable, message);
     let broker = &call.broker;
     if broker.metadata.image().topic(topic).is_none()
-        && let Err(error) = create_internal_topic(broker, topic).await
+        && let Err(error) = create_internal_topic(broker.shared(), topic).await
     {
         tracing::error!(topic, %error, "an internal topic cannot be created, so its coordinators are unavailable");
     }

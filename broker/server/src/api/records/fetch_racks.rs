@@ -60,7 +60,7 @@ impl CrossRackRecords {
         let own = call.broker.fetches.rack.as_ref()?;
         let path = match client {
             FetchClient::Follower(follower) => {
-                let image = call.broker.metadata.image();
+                let image = call.broker.metadata.peek();
                 transit::is_in_other_rack(&call.broker, &image, follower.id).then_some(RackPath::Follower)?
             }
             FetchClient::Peer => return None,

@@ -1,13 +1,10 @@
 //! Prepares the records of a fetch response, so that its connection sends them without waiting for a device
 //! (docs/internals/io.md).
 
+use klamm_partition::IN_MEMORY_BYTES_MAX;
 use klamm_protocol::{FetchResponse, Records};
 use klamm_types::{Bytes, Chunk, FileSlice};
 use klamm_world::World;
-
-/// The most bytes of a response that are copied. No budget counts them, but a connection has only one large response
-/// at a time.
-const COPIED_BYTES_MAX: u32 = 64 << 10;
 
 /// Copies small ranges into the response, and loads the others into the page cache.
 pub(super) async fn load_records(world: &World, response: &mut FetchResponse) {
@@ -20,11 +17,14 @@ fn copy_small_ranges(
     response: &mut FetchResponse,
     read_cached: impl Fn(&FileSlice) -> Option<Bytes>,
 ) -> Vec<FileSlice> {
-    let (mut room, mut in_files) = (COPIED_BYTES_MAX, Vec::new());
+    let (mut room, mut in_files) = (IN_MEMORY_BYTES_MAX, Vec::new());
     for partition in response.responses.iter_mut().flat_map(|topic| &mut topic.partitions) {
         let Some(Records::Chunks(chunks)) = &mut partition.records else { continue };
         for chunk in chunks {
-            let Chunk::File(slice) = chunk else { continue };
+            let Chunk::File(slice) = chunk else {
+                room = room.saturating_sub(chunk.len() as u32);
+                continue;
+            };
             if slice.length <= room
                 && let Some(bytes) = read_cached(slice)
             {

@@ -6,6 +6,7 @@ mod archived;
 pub mod delete_records;
 pub mod fetch;
 mod fetch_racks;
+mod fetch_read;
 mod fetch_records;
 mod fetch_topics;
 pub mod list_offsets;

@@ -50,7 +50,7 @@ pub fn start(call: Call, frame: &RequestFrame, reservation: Reservation) -> Pend
     };
     let mut trace = ProduceTrace::start(&call, &request);
     let mut activity = ProduceActivity::start(&call);
-    let validated_at = call.broker.metadata.image().position;
+    let validated_at = call.broker.metadata.peek().position;
     let reservation = Arc::new(reservation);
     let kept = KeptBatches::of(&call, &request, &reservation);
     let pending = submit(&call, &request, reservation, trace.as_deref_mut(), &mut activity);
@@ -72,7 +72,7 @@ pub fn start(call: Call, frame: &RequestFrame, reservation: Reservation) -> Pend
             Box::pin(kept.forward(&call, &pending, &mut outcomes)).await;
         }
 
-        let image = call.broker.metadata.image();
+        let image = call.broker.metadata.peek();
         if image.position != validated_at {
             refuse_closed(&image, &request, &mut outcomes);
         }
@@ -150,7 +150,7 @@ fn submit(
     }
     let wait_for_all = request.acks == -1;
     Submission { batches, transaction, wait_for_all, pending: pending.clone(), reservation }
-        .start(&call.broker, &call.connection.produces);
+        .start(call.broker.shared(), &call.connection.produces);
     pending
 }
 

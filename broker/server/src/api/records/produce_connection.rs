@@ -91,7 +91,8 @@ impl ProduceConnection {
 
     /// Returns `None` if the topic was deleted.
     pub(super) fn rules(&self, broker: &Broker, topic: TopicId, user: &str) -> Option<TopicRules> {
-        let (image, mut state) = (broker.metadata.image(), self.state.lock());
+        let image = broker.metadata.peek();
+        let mut state = self.state.lock();
         if state.image.as_ptr() != Arc::as_ptr(&image) {
             state.image = Arc::downgrade(&image);
             state.rules.clear();

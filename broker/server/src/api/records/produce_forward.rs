@@ -5,8 +5,10 @@
 //! (KIP-511). Other such clients are disconnected as in Kafka, but only after [`STALE_METADATA_MAX`].
 //!
 //! No batch is stored twice: this broker has refused it before the append, and sends it again only if the receiver says
-//! that it has done the same. The receiver forwards it no further, because it arrives with `acks=1`. A connection awaits
-//! its answers in turn, so its batches keep their order.
+//! that it has done the same. The receiver forwards it no further, because it arrives with `acks=1`.
+//!
+//! A connection awaits its answers in turn, so forwarded batches keep their order. But if this broker leads again, it
+//! appends new batches before those that still wait.
 
 use crate::{
     api::call::Call,
@@ -119,7 +121,8 @@ impl Routes {
             }
 
             let has_moved = result.error_code == ErrorCode::NotLeaderOrFollower.code();
-            if !has_moved || !result.is_unappended || mutants::ForwardBatchOnce.active() {
+            let gives_up = mutants::ForwardBatchOnce.active() || mutants::ForwardToUnawareLeader.active();
+            if !has_moved || !result.is_unappended || gives_up {
                 return None;
             }
             broker.node.world.sleep(ASK_AGAIN_AFTER).await;

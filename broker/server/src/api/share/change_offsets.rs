@@ -33,7 +33,8 @@ async fn change(
 ) -> Outcomes<Partition> {
     let (partitions, items): (Vec<_>, _) =
         operations.into_iter().map(|(id, operation)| (id, (partition_id(id.0, id.1), operation))).unzip();
-    let answers = ask_until(call.broker.clone(), group, items, call.broker.node.now().plus(STORE_MAX)).await;
+    let answers =
+        ask_until(call.broker.shared().clone(), group, items, call.broker.node.now().plus(STORE_MAX)).await;
     partitions.into_iter().zip(answers.into_iter().map(|answer| answer.map(drop))).collect()
 }
 

@@ -89,8 +89,9 @@ async fn describe(call: &Call, group: &RequestedGroup) -> Result<Vec<Topic>, Ref
     let (items, deadline) =
         (ids.iter().map(|id| (*id, StateOperation::Summarize)), call.arrived.plus(STORE_MAX));
     let mut states = BTreeMap::new();
-    for (id, answer) in
-        ids.iter().zip(ask_until(call.broker.clone(), &group.group_id, items.collect(), deadline).await)
+    for (id, answer) in ids
+        .iter()
+        .zip(ask_until(call.broker.shared().clone(), &group.group_id, items.collect(), deadline).await)
     {
         match answer {
             Ok(state) => _ = states.insert(*id, state),

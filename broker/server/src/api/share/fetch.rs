@@ -62,7 +62,7 @@ async fn serve(call: &Call, request: &ShareFetchRequest) -> Result<ShareFetchRes
         }
         OPENS => {
             let session = call.broker.shares.open_session(&*call.broker, group, member)?;
-            call.connection.shares.add(call.broker.clone(), &session);
+            call.connection.shares.add(call.broker.shared().clone(), &session);
             session
         }
         _ => continue_session(call, group, member, epoch)?,
@@ -80,7 +80,7 @@ async fn serve(call: &Call, request: &ShareFetchRequest) -> Result<ShareFetchRes
     let outcomes = acknowledge(call, &session, parsed, epoch).await;
     let mut deliveries = Deliveries::new();
     if epoch != CLOSES && !request.is_renew_ack {
-        notice_resets(call.broker.clone(), &session, &added).await;
+        notice_resets(call.broker.shared().clone(), &session, &added).await;
         deliveries = Fetch::new(call, request, &session).acquire_enough().await;
         session.note_fetch(call.broker.node.now());
         added.into_iter().for_each(|id| _ = deliveries.entry(id).or_insert_with(|| Ok(Delivery::default())));
@@ -188,7 +188,7 @@ impl<'a> Fetch<'a> {
     ) -> Result<Delivery, Refused> {
         let broker = &self.call.broker;
         self.call.check_topic_id(Operation::Read, id.topic.0).map_err(refusal)?;
-        let share = broker.shares.find_or_load(broker.clone(), self.session, id)?;
+        let share = broker.shares.find_or_load(broker.shared().clone(), self.session, id)?;
         acquire(&**broker, Acquisition { share, session: Arc::clone(self.session), interest, demand, room })
             .await
     }

@@ -52,7 +52,7 @@ impl OwnTopics for TopicRequests {
 pub async fn auto_create(call: &Call, topics: &[Str]) {
     let (broker, node) = (&call.broker, &call.broker.node);
     for topic in topics.iter().filter(|topic| is_internal(topic)) {
-        let _ = create_internal_topic(broker, topic).await;
+        let _ = create_internal_topic(broker.shared(), topic).await;
     }
     let defaults = TopicDefaults::of(broker.metadata.image().layers(node.id, node.settings.values()));
     let most = (PARTITIONS_MAX / defaults.partitions.max(1) as usize).clamp(1, TOPICS_MAX);

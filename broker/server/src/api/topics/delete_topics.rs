@@ -36,7 +36,7 @@ pub async fn decide(
     }
 
     let names = deletable_names(&call, &topics);
-    let closed = ClosedTopics::back_up(&call.broker, &names, request.timeout_ms).await?;
+    let closed = ClosedTopics::back_up(call.broker.shared(), &names, request.timeout_ms).await?;
     let backed_up = closed.backed_up.clone();
 
     let allowed = Arc::clone(&call);

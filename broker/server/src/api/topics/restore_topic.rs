@@ -63,7 +63,7 @@ pub async fn restore(
 
     let validate_only = request.validate_only;
     let replaced = replaced.filter(|_| !validate_only);
-    let closed = ClosedTopics::back_up(&call.broker, replaced.as_slice(), request.timeout_ms).await?;
+    let closed = ClosedTopics::back_up(call.broker.shared(), replaced.as_slice(), request.timeout_ms).await?;
     let backed_up = closed.backed_up.clone();
     if let Some(name) = replaced.filter(|_| backed_up.is_empty()) {
         let loss = format!("the backup lacks the last records of the live topic {name}, which is replaced");

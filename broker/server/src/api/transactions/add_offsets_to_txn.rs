@@ -26,7 +26,8 @@ async fn add(call: &Call, request: AddOffsetsToTxnRequest) -> Result<(), ErrorCo
     call.check_group(Operation::Read, &request.group_id)?;
     let broker = &call.broker;
     if broker.metadata.image().topic(CONSUMER_OFFSETS).is_none() {
-        let _ = create_internal_topic(broker, CONSUMER_OFFSETS).await; // a failure is logged, and the client asks again
+        // A failure is logged, and the client asks again.
+        let _ = create_internal_topic(broker.shared(), CONSUMER_OFFSETS).await;
     }
     let index = Groups::partition_of(&broker.metadata.image(), &request.group_id);
     let partition = (Str::from_static(CONSUMER_OFFSETS), index.ok_or(ErrorCode::CoordinatorNotAvailable)?);

@@ -271,6 +271,10 @@ fn a_former_leader_forwards_records_with_acks_0() {
         mutants::StopBeforeMetadataRefresh,
         0..3,
     );
+
+    // A successor of an older version allows only one attempt, which must be enough for one leader change.
+    let script = |simulation| leader_moves_under_acks_0(simulation, false);
+    assert_eq!(crate::run_mutant(0, script, mutants::ForwardBatchOnce), Ok(()));
 }
 
 /// The producer stays with node 2, whose metadata is late. So it forwards to leaders that have handed over too.
