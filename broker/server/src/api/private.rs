@@ -98,7 +98,9 @@ pub(super) async fn describe_configs(
         Lineages(topics) => Ok(lineage::describe(call, topics.0)),
         DescribeOrigin(_) => Ok(lineage::describe_origin(call)),
         ListRestores(_) => Ok(topic_restores::collect(call)),
-        DescribeStandby(_) => Box::pin(standby::describe(call.broker.shared())).await.ok_or(ErrorCode::NotController.into()),
+        DescribeStandby(_) => {
+            Box::pin(standby::describe(call.broker.shared())).await.ok_or(ErrorCode::NotController.into())
+        },
         StandbyPoll(report) => Box::pin(standby::serve_poll(call.broker.shared(), &report.0)).await,
     }
 }

@@ -68,7 +68,8 @@ pub async fn decide(
         return Ok(response);
     }
 
-    let (broker, allowed) = (Arc::clone(call.broker.shared()), Arc::clone(&call));
+    let broker = Arc::clone(call.broker.shared());
+    let allowed = Arc::clone(&call);
     let request = Arc::new(request);
     let shared = Arc::clone(&request);
     let controller = call.controller();

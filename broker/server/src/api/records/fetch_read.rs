@@ -39,12 +39,13 @@ pub(super) async fn read_enough(
     let SessionFetch { session, mut due, watch, incremental } = fetch;
     let closes_session = !incremental && due.is_empty(); // a request without partitions only closes its session
     let learns_offsets = matches!(client, FetchClient::Follower(_)) && session.id != 0;
+    let world = &call.broker.node.world;
     let mut outcomes = Vec::new();
     loop {
         let held_until = held_until(call, request, client);
         let holdback = if held_until.is_some() { Holdback::All } else { throttle_of(call, client) };
         read_warm(call, &due, &mut outcomes, (room, limit, client, holdback)).await;
-        let (world, mut has_waited) = (&call.broker.node.world, false);
+        let mut has_waited = false;
         if outcomes.iter().flatten().any(|read| read.archived.is_some()) {
             let give_up = async { world.deadline(deadline, watch.wait()).await.unwrap_or_default() };
             // boxed, so that other fetches do not pay for its size

@@ -17,7 +17,8 @@ fn copy_small_ranges(
     response: &mut FetchResponse,
     read_cached: impl Fn(&FileSlice) -> Option<Bytes>,
 ) -> Vec<FileSlice> {
-    let (mut room, mut in_files) = (IN_MEMORY_BYTES_MAX, Vec::new());
+    let mut room = IN_MEMORY_BYTES_MAX;
+    let mut in_files = Vec::new();
     for partition in response.responses.iter_mut().flat_map(|topic| &mut topic.partitions) {
         let Some(Records::Chunks(chunks)) = &mut partition.records else { continue };
         for chunk in chunks {

@@ -19,7 +19,7 @@ use klamm_client::Connection;
 use klamm_net::Reservation;
 use klamm_partition::{AppendInfo, PendingProduce, ProduceResult};
 use klamm_protocol::{
-    ErrorCode, OffsetForLeaderEpochRequest, ProduceRequest,
+    ErrorCode, OffsetForLeaderEpochRequest, ProduceRequest, Request,
     offset_for_leader_epoch_request::{OffsetForLeaderPartition, OffsetForLeaderTopic},
     produce_request::{PartitionProduceData, TopicProduceData},
     produce_response::PartitionProduceResponse,
@@ -135,11 +135,7 @@ impl Routes {
         leader: BrokerId,
         request: &ProduceRequest,
     ) -> Option<PartitionProduceResponse> {
-        let mut connection = self.take_connection(broker, leader).await?;
-        let mut response =
-            connection.call_with_max_version(request, PRODUCE_VERSION, FORWARD_MAX).await.ok()?;
-        self.connections.insert(leader, connection);
-
+        let mut response = self.call(broker, leader, request, PRODUCE_VERSION).await?;
         response.responses.pop()?.partition_responses.pop()
     }
 
@@ -183,18 +179,25 @@ impl Routes {
         let topics = vec![OffsetForLeaderTopic { topic: topic.clone(), partitions: vec![partition] }];
         let request = OffsetForLeaderEpochRequest { topics, ..Default::default() };
 
-        let mut connection = self.take_connection(broker, leader).await?;
-        let response = connection.call_with_max_version(&request, i16::MAX, FORWARD_MAX).await.ok()?;
-        self.connections.insert(leader, connection);
-
+        let response = self.call(broker, leader, &request, i16::MAX).await?;
         Some(response.topics.first()?.partitions.first()?.error_code == 0)
     }
 
     /// A connection is put back only after its response, so that none is left in the middle of a request.
-    async fn take_connection(&mut self, broker: &Broker, leader: BrokerId) -> Option<Connection> {
-        match self.connections.remove(&leader) {
-            Some(connection) => Some(connection),
-            None => broker.connect_to(leader).await.ok(),
-        }
+    async fn call<R: Request>(
+        &mut self,
+        broker: &Broker,
+        leader: BrokerId,
+        request: &R,
+        max_version: i16,
+    ) -> Option<R::Response> {
+        let mut connection = match self.connections.remove(&leader) {
+            Some(connection) => connection,
+            None => broker.connect_to(leader).await.ok()?,
+        };
+        let response = connection.call_with_max_version(request, max_version, FORWARD_MAX).await.ok()?;
+        self.connections.insert(leader, connection);
+
+        Some(response)
     }
 }
