@@ -161,6 +161,32 @@ fn detached_cluster_runs_until_down() {
 }
 
 #[test]
+fn a_hint_to_delete_data_names_its_directory_and_the_other_clusters_there() {
+    let home = Home::start("deletion");
+    home.succeed("down", b"");
+    home.succeed("up --detach --data west --brokers 2 --port 0", b"");
+    home.succeed("down --data west", b"");
+    let west = home.path.join("west").canonicalize().unwrap();
+
+    let shrink = "up --detach --data west --brokers 1";
+    let hint =
+        format!("`klamm down --data {} --delete-data` deletes the data of all brokers", west.display());
+    let error = home.fail(shrink, b"");
+    assert!(error.trim_end().ends_with(&hint), "{error}");
+
+    std::fs::rename(home.path.join(".klamm/small"), west.join("small")).unwrap();
+    let error = home.fail(shrink, b"");
+    assert!(error.contains(&format!("also the cluster in {}", west.join("small").display())), "{error}");
+
+    // The variable decides which directory a command without --data means.
+    std::fs::remove_dir(home.path.join(".klamm")).unwrap();
+    std::fs::rename(west, home.path.join(".klamm")).unwrap();
+    let refusal =
+        home.command(&shrink.replace("west", ".klamm")).env("KLAMM_UP_DATA", "east").output().unwrap();
+    assert!(String::from_utf8_lossy(&refusal.stderr).contains(".klamm --delete-data`"), "{refusal:?}");
+}
+
+#[test]
 fn values_are_bytes() {
     let home = Home::start("bytes");
     let mut lines: Vec<u8> = (0..20_000).flat_map(|number| format!("{number}\n").into_bytes()).collect();

@@ -113,18 +113,18 @@ impl Folder {
 
     pub fn check_keeps_brokers(&self, brokers: &NodeRoles) -> anyhow::Result<()> {
         if let Some(removed) = self.state.brokers.keys().find(|id| !brokers.contains_key(&BrokerId(**id))) {
-            let path = self.path.display();
             bail!(
-                "{path} also has the data of broker {removed}, and `klamm up` cannot remove brokers; \
-                 `klamm down --delete-data` deletes the data of all brokers"
+                "{} also has the data of broker {removed}, and `klamm up` cannot remove brokers; {}",
+                self.path.display(),
+                self.deletion_hint()?
             );
         }
 
         let mut nodes = self.state.brokers.iter();
         if let Some((id, _)) = nodes.find(|(id, node)| brokers[&BrokerId(**id)] != node.only) {
             bail!(
-                "node {id} has started with other roles, and only the operator moves a metadata quorum; \
-                 `klamm down --delete-data` deletes the data of all brokers"
+                "node {id} has started with other roles, and only the operator moves a metadata quorum; {}",
+                self.deletion_hint()?
             );
         }
         Ok(())
@@ -239,10 +239,22 @@ impl Folder {
 
     /// The command that stops this cluster. It leaves `--data` out if the default leads here.
     pub fn down_command(&self) -> String {
-        let default = Path::new(super::DEFAULT);
-        let is_default = platform::canonical(default).is_ok_and(|path| path == self.data());
+        let implied = super::implied_data();
+        let is_implied = platform::canonical(&implied).is_ok_and(|path| path == self.data());
 
-        super::down_command(if is_default { default } else { self.data() })
+        super::down_command(if is_implied { &implied } else { self.data() })
+    }
+
+    /// Says how to delete this cluster, and names the clusters that the same command deletes too.
+    pub fn deletion_hint(&self) -> anyhow::Result<String> {
+        let mut hint = format!("`{} --delete-data` deletes the data of all brokers", self.down_command());
+
+        for other in Self::all_in(self.data())? {
+            if other.path.file_name() != self.path.file_name() {
+                hint += &format!(", and also the cluster in {}", other.path.display());
+            }
+        }
+        Ok(hint)
     }
 
     /// The brokers that do not run.

@@ -30,17 +30,23 @@ use std::{
 };
 
 const DEFAULT: &str = ".klamm";
+const VARIABLE: &str = "KLAMM_UP_DATA";
 
 #[derive(Args)]
 pub struct DataFolder {
     /// Directory for the data, with a subdirectory for each cluster
-    #[arg(long = "data", env = "KLAMM_UP_DATA", default_value = DEFAULT, value_name = "DIR")]
+    #[arg(long = "data", env = VARIABLE, default_value = DEFAULT, value_name = "DIR")]
     pub path: PathBuf,
+}
+
+/// The data folder of a command without `--data`.
+fn implied_data() -> PathBuf {
+    std::env::var_os(VARIABLE).unwrap_or_else(|| DEFAULT.into()).into()
 }
 
 /// The command that stops the clusters of a data folder.
 pub fn down_command(data: &Path) -> String {
-    match data == Path::new(DEFAULT) {
+    match data == implied_data() {
         true => "klamm down".to_owned(),
         false => format!("klamm down --data {}", shell_word(data)),
     }

@@ -3,7 +3,7 @@
 use super::{broker::ask, manifest::Manifest};
 use crate::{
     backup::{iso, parse_past_time},
-    local::{Folder, down_command},
+    local::Folder,
     output,
 };
 use anyhow::{Context, bail, ensure};
@@ -101,7 +101,7 @@ pub fn select(options: &Options, manifest: &mut Manifest, data: &Path) -> anyhow
     let has_new_time = time.is_some() && time != last_time;
     ensure!(!has_new_time || source.is_some(), "--restore-time needs --restore-from");
     if let Some(source) = source.as_ref().filter(|_| source != last_source || has_new_time) {
-        check_restore(source, data, &path)?;
+        check_restore(source, &path)?;
     }
     if let Some(last) = last_bucket.as_ref().filter(|_| bucket != last_bucket) {
         let file = path.join(BUCKET_FILE);
@@ -131,14 +131,14 @@ fn absolute(place: &str) -> anyhow::Result<String> {
     Ok(klamm_world::real::platform::with_slashes(&path.components().collect::<std::path::PathBuf>()))
 }
 
-fn check_restore(source: &str, data: &Path, path: &Path) -> anyhow::Result<()> {
-    ensure!(
-        Folder::read(path)?.is_none(),
-        "{} has the data of a cluster, and a restore starts a new one; --data names another directory, and \
-         `{} --delete-data` deletes this data",
-        path.display(),
-        down_command(data)
-    );
+fn check_restore(source: &str, path: &Path) -> anyhow::Result<()> {
+    if let Some(existing) = Folder::read(path)? {
+        bail!(
+            "{} has the data of a cluster, and a restore starts a new one; --data names another directory, and {}",
+            path.display(),
+            existing.deletion_hint()?
+        );
+    }
     ensure!(
         !source.starts_with('/') || Path::new(source).join("cluster").is_dir(),
         "{source} has no backup; --restore-from takes the directory that --bucket has named"
@@ -192,15 +192,15 @@ pub async fn restored(spec: &ClusterSpec, folder: &Folder) -> Option<String> {
 }
 
 /// Returns only if the cluster restores a backup that it cannot read. The brokers would try without end.
-pub async fn failed_restore(spec: &ClusterSpec, folder: &Folder, data: &Path) -> anyhow::Result<()> {
+pub async fn failed_restore(spec: &ClusterSpec, folder: &Folder) -> anyhow::Result<()> {
     let Some(RestoreSource { url, .. }) = &spec.restore_from else { return std::future::pending().await };
     let mut worked = Instant::now();
     loop {
         tokio::time::sleep(INTERVAL).await;
         match health(folder).await {
             Health::Fails(cause) if worked.elapsed() > FAILURE_MAX => bail!(
-                "cannot restore from {url}: {cause}; before a start from another source, run `{} --delete-data`",
-                down_command(data)
+                "cannot restore from {url}: {cause}; a start from another source needs an empty directory, and {}",
+                folder.deletion_hint()?
             ),
             Health::Fails(_) => {}
             Health::Untried | Health::Works => worked = Instant::now(),

@@ -106,18 +106,18 @@ pub fn prepare(arguments: &Arguments, file: Option<Manifest>, path: &Path) -> an
     Ok(deployment)
 }
 
-pub async fn start_brokers(deployment: &mut Deployment, arguments: &Arguments) -> anyhow::Result<()> {
+pub async fn start_brokers(deployment: &mut Deployment) -> anyhow::Result<()> {
     let mut started = brokers::start_missing(deployment).await?;
     let spec = &deployment.wanted.manifest.cluster.spec;
     tokio::select! {
         ready = brokers::wait_until_ready(&mut started) => ready?,
-        failed = bucket::failed_restore(spec, &deployment.folder, &arguments.data.path) => failed?,
+        failed = bucket::failed_restore(spec, &deployment.folder) => failed?,
     }
     brokers::wait_until_all_known(&deployment.folder).await
 }
 
 async fn start(deployment: &mut Deployment, arguments: &Arguments) -> anyhow::Result<()> {
-    start_brokers(deployment, arguments).await?;
+    start_brokers(deployment).await?;
 
     if let Some(security) = &deployment.access.security {
         security.create_admin(&admin_settings(&deployment.folder)?).await?;

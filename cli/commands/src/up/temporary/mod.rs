@@ -101,7 +101,7 @@ impl TemporaryCluster {
             "another process uses port {} (--registry-port), and the tests would reach it",
             registry.registry_port
         );
-        start::start_brokers(&mut deployment, &arguments).await?;
+        start::start_brokers(&mut deployment).await?;
 
         let credentials = users.create(&deployment).await?;
         if let Some(security) = &deployment.access.security {
