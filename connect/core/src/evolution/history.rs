@@ -18,6 +18,7 @@ mod stated;
 pub use stated::Target;
 
 use super::{Backfill, ColumnType, DeclaredField, Difference, Finding, Generation, Identity, LogPosition};
+use layout::ahead_of;
 use returns::{Constraints, FormerColumn};
 use serde::{Deserialize, Serialize};
 use stated::{Lineage, Stated};
@@ -408,8 +409,8 @@ impl Transition {
                 history.entries[at].presence = Presence::Dropped { is_clean };
                 history.entries[at].changed_at = Some(arrival.at);
                 history.entries[at].missed_in = arrival.logged;
-                if let Some(place) = history.layout.iter().position(|other| *other == at) {
-                    history.entries[at].ahead = Some(history.layout[..place].to_vec());
+                if let Some(ahead) = ahead_of(at, &history.layout) {
+                    history.entries[at].ahead = Some(ahead);
                 }
             }
         }

@@ -2,6 +2,11 @@
 
 use super::{Alteration, Arrival, Difference, Entry, History, Placed, Presence, Role, Transition};
 
+/// The entries before `at`, if the layout has that one.
+pub(super) fn ahead_of(at: usize, layout: &[usize]) -> Option<Vec<usize>> {
+    layout.iter().position(|other| *other == at).map(|place| layout[..place].to_vec())
+}
+
 impl Transition {
     /// A migration can add a column, fill it, drop the old one, and take its name. That differs from a new type only
     /// by the place of the field, or by the younger neighbour that vanishes. `ahead` are the fields before it.

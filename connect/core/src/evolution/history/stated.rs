@@ -12,7 +12,7 @@
 
 use super::{
     Alteration, Arrival, Backfill, Constraints, DeclaredField, Difference, Entry, History, Identity,
-    MOST_FIELDS, Moment, Placed, Presence, Role, Transition, returns::aside_name,
+    MOST_FIELDS, Moment, Placed, Presence, Role, Transition, layout::ahead_of, returns::aside_name,
 };
 use crate::evolution::{ColumnId, ColumnType, Stamp};
 use serde::{Deserialize, Serialize};
@@ -409,8 +409,7 @@ impl Transition {
                 }
             } else if entry.presence == Presence::Present {
                 entry.presence = Presence::Dropped { is_clean: true };
-                let place = history.layout.iter().position(|other| *other == at);
-                entry.ahead = place.map(|place| history.layout[..place].to_vec());
+                entry.ahead = ahead_of(at, &history.layout);
             }
 
             if before != (entry.presence, entry.kind, entry.constraints) {
