@@ -29,6 +29,7 @@ mod quorum_client;
 mod quorum_lane;
 mod quorum_state;
 mod replacement;
+mod restored_hosts;
 mod snapshots;
 pub mod wire;
 
