@@ -1,6 +1,7 @@
 //! A broker loses no acknowledged record and no committed offset when its process is killed and when its node is lost, with and without the
 //! operator.
 
+use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
@@ -50,11 +51,19 @@ async fn survives(
 
     clients.produce("events", &records(1000..1500)).await?;
     let alerts = Alerts::watch(space)?;
+    let alert = alert_for_lost_node(space).await?;
     let began = Instant::now();
     faults::lose_node_of(space, Cluster::POD).await?;
     restarted(2).await?;
-    alerts.prometheus.check_past_alert("KlammAllBrokersDown", began);
+    alerts.prometheus.check_past_alert(alert, began);
     holds(clients, 1000..1500).await
+}
+
+/// A controller on another node survives, and reports the partitions of the lost broker.
+async fn alert_for_lost_node(space: &Space) -> Result<&'static str> {
+    let nodes = space.kubectl("get pods -o jsonpath={.items[*].spec.nodeName}", "").await?;
+    let nodes: BTreeSet<&str> = nodes.split_whitespace().collect();
+    Ok(if nodes.len() > 1 { "KlammPartitionsOffline" } else { "KlammAllBrokersDown" })
 }
 
 /// Checks that the topic has all records and that the group continues at its committed offset.
