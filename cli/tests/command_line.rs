@@ -178,12 +178,18 @@ fn a_hint_to_delete_data_names_its_directory_and_the_other_clusters_there() {
     let error = home.fail(shrink, b"");
     assert!(error.contains(&format!("also the cluster in {}", west.join("small").display())), "{error}");
 
-    // The variable decides which directory a command without --data means.
+    // The shell into which the hint is pasted may or may not have the variable.
+    let with_variable = |arguments: &str| {
+        let refusal = home.command(arguments).env("KLAMM_UP_DATA", "west").output().unwrap();
+        String::from_utf8_lossy(&refusal.stderr).into_owned()
+    };
+    let error = with_variable("up --detach --brokers 1");
+    assert!(error.contains(&hint), "{error}");
+
     std::fs::remove_dir(home.path.join(".klamm")).unwrap();
     std::fs::rename(west, home.path.join(".klamm")).unwrap();
-    let refusal =
-        home.command(&shrink.replace("west", ".klamm")).env("KLAMM_UP_DATA", "east").output().unwrap();
-    assert!(String::from_utf8_lossy(&refusal.stderr).contains(".klamm --delete-data`"), "{refusal:?}");
+    let error = with_variable("up --detach --data .klamm --brokers 1");
+    assert!(error.contains("`klamm down --data .klamm --delete-data`"), "{error}");
 }
 
 #[test]

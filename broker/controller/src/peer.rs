@@ -1,9 +1,8 @@
 //! Connections to other nodes of the cluster, with the protocol of the listener and this node's certificate.
 
-use crate::{quorum_client::bootstrap_addresses, quorum_lane::Address, restored_hosts::own_host};
 use klamm_auth::{
     session::NodeLogin,
-    tls::{self, Members, SslSettings, Stores, TlsError},
+    tls::{self, SslSettings, Stores, TlsError},
 };
 use klamm_client::{ClientError, Connection, TlsConnector};
 use klamm_settings::{Layers, Settings, elements, keys};
@@ -30,8 +29,6 @@ pub struct Peers {
     tls: BTreeMap<Str, TlsConnector>,
     logins: Arc<BTreeMap<Str, NodeLogin>>,
     request_max: Duration,
-    members: Option<Members>,
-    bootstrap: Arc<[Address]>,
 }
 
 impl Peers {
@@ -59,8 +56,6 @@ impl Peers {
             tls,
             logins: Arc::new(logins),
             request_max: settings.read(keys::REQUEST_TIMEOUT_MS),
-            members: Members::of_certificate(world.disk.as_ref(), settings)?,
-            bootstrap: bootstrap_addresses(settings).into(),
         })
     }
 
@@ -97,10 +92,6 @@ impl Peers {
     /// # Errors
     /// [`ClientError`]; `Io` with `InvalidInput` if the listener's protocol is not supported.
     pub async fn connect(&self, listener: &str, host: &str, port: u16) -> Result<Connection, ClientError> {
-        let host = match &self.members {
-            Some(members) => own_host(host, port, members.namespace(), &self.bootstrap),
-            None => host,
-        };
         let invalid = |reason: String| ClientError::Io {
             broker: format!("{host}:{port}"),
             error: io::Error::new(io::ErrorKind::InvalidInput, reason),

@@ -239,10 +239,10 @@ impl Folder {
 
     /// The command that stops this cluster. It leaves `--data` out if the default leads here.
     pub fn down_command(&self) -> String {
-        let implied = super::implied_data();
-        let is_implied = platform::canonical(&implied).is_ok_and(|path| path == self.data());
+        let default = Path::new(super::DEFAULT);
+        let is_default = platform::canonical(default).is_ok_and(|path| path == self.data());
 
-        super::down_command(if is_implied { &implied } else { self.data() })
+        super::down_command(if is_default { default } else { self.data() })
     }
 
     /// Says how to delete this cluster, and names the clusters that the same command deletes too.

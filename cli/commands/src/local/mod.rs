@@ -39,14 +39,10 @@ pub struct DataFolder {
     pub path: PathBuf,
 }
 
-/// The data folder of a command without `--data`.
-fn implied_data() -> PathBuf {
-    std::env::var_os(VARIABLE).unwrap_or_else(|| DEFAULT.into()).into()
-}
-
 /// The command that stops the clusters of a data folder.
 pub fn down_command(data: &Path) -> String {
-    match data == implied_data() {
+    // The variable may have been set for this command alone, or for the whole shell.
+    match data == Path::new(DEFAULT) && std::env::var_os(VARIABLE).is_none() {
         true => "klamm down".to_owned(),
         false => format!("klamm down --data {}", shell_word(data)),
     }
