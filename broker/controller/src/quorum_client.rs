@@ -5,10 +5,11 @@ use crate::{
     Peers,
     activity::ActivityMeter,
     quorum_lane::{Address, Lane, LaneContext, PendingRequest},
+    restored_hosts::own_address,
 };
 use klamm_quorum::{Endpoint, Failure, Quorum, Request, RequestId, Target};
 use klamm_settings::{Settings, elements, keys};
-use klamm_types::Str;
+use klamm_types::{BrokerId, Str};
 use klamm_world::World;
 use parking_lot::Mutex;
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
@@ -63,7 +64,7 @@ impl QuorumClients {
             _ => Kind::Votes,
         };
         let address = match to {
-            Target::Node(node) => self.address(quorum.endpoints_of(node)),
+            Target::Node(node) => self.address_of(quorum, node),
             Target::Bootstrap(index) => self.bootstrap.get(index).cloned(),
         };
         let Some(address) = address else { return self.context.respond(id, Err(Failure::Lost)) };
@@ -82,6 +83,17 @@ impl QuorumClients {
             self.lanes.insert(key, send);
             self.context.world.spawn.spawn("quorum-client", Box::pin(lane.run()));
         }
+    }
+
+    fn address_of(&self, quorum: &Quorum, node: BrokerId) -> Option<Address> {
+        let stored = self.address(quorum.endpoints_of(node))?;
+        // A new node has no voters yet, so it could not tell whose address a bootstrap server has.
+        let namespace = self.context.peers.namespace().filter(|_| quorum.voters().get(node).is_some());
+        let Some(namespace) = namespace else { return Some(stored) };
+
+        let others = quorum.voters().iter().filter(|voter| voter.key.id != node);
+        let others = others.filter_map(|voter| self.address(&voter.endpoints));
+        Some(own_address(&stored, namespace, &self.bootstrap, others).cloned().unwrap_or(stored))
     }
 
     fn address(&self, endpoints: &[Endpoint]) -> Option<Address> {

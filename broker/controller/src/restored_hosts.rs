@@ -6,17 +6,25 @@
 
 use crate::quorum_lane::Address;
 
-/// Returns the bootstrap server that has the same Service name as `host`, but lies in `namespace`. That is the namespace
-/// of this node's certificate. A host that is a bootstrap server itself stays as it is, like all others.
-pub(super) fn own_host<'a>(host: &'a str, port: u16, namespace: &str, bootstrap: &'a [Address]) -> &'a str {
-    let configured = |host: &str| bootstrap.iter().find(|one| one.host == *host && one.port == port);
-
-    match Vec::from_iter(host.split('.'))[..] {
-        [service, _, "svc"] if configured(host).is_none() => {
-            configured(&format!("{service}.{namespace}.svc")).map_or(host, |own| &own.host)
-        }
-        _ => host,
+/// Returns the bootstrap server that has the Service name of `stored`, but lies in `namespace`. That is the namespace of
+/// this node's certificate.
+///
+/// A cluster that spans namespaces may use one Service name in all of them. So a bootstrap server is never replaced, and
+/// none replaces an address while the log has it among those of the `other_voters`.
+pub(super) fn own_address<'a>(
+    stored: &Address,
+    namespace: &str,
+    bootstrap: &'a [Address],
+    mut other_voters: impl Iterator<Item = Address>,
+) -> Option<&'a Address> {
+    let [service, _, "svc"] = Vec::from_iter(stored.host.split('.'))[..] else { return None };
+    let configured = |host: &str| bootstrap.iter().find(|one| one.host == *host && one.port == stored.port);
+    if configured(&stored.host).is_some() {
+        return None;
     }
+
+    let own = configured(&format!("{service}.{namespace}.svc"))?;
+    other_voters.all(|other| other.host != own.host).then_some(own)
 }
 
 #[cfg(test)]
@@ -25,17 +33,14 @@ mod tests {
 
     #[test]
     fn only_a_configured_controller_replaces_its_original() {
-        let bootstrap = ["a-0.copy.svc", "b.copy.svc", "b.east.svc"].map(|host| Address {
-            host: host.into(),
-            port: 9090,
-            listener: "CONTROLLER".into(),
-        });
-        let host_for = |host, port| own_host(host, port, "copy", &bootstrap);
+        let at = |host: &str, port| Address { host: host.into(), port, listener: "CONTROLLER".into() };
+        let bootstrap = ["a-0.copy.svc", "b.copy.svc", "b.east.svc", "c.copy.svc"].map(|host| at(host, 9090));
+        let own = |stored| own_address(&stored, "copy", &bootstrap, [at("c.copy.svc", 9090)].into_iter());
 
-        assert_eq!(host_for("a-0.shop.svc", 9090), "a-0.copy.svc");
-        assert_eq!(host_for("a-0.shop.svc", 9091), "a-0.shop.svc");
-        for host in ["a-0.copy.svc", "a-1.shop.svc", "b.east.svc", "a-0", "a-0.example.com"] {
-            assert_eq!(host_for(host, 9090), host);
+        assert_eq!(own(at("a-0.shop.svc", 9090)), Some(&bootstrap[0]));
+        assert_eq!(own(at("a-0.shop.svc", 9091)), None);
+        for host in ["a-0.copy.svc", "a-1.shop.svc", "b.east.svc", "c.east.svc", "a-0", "a-0.example.com"] {
+            assert_eq!(own(at(host, 9090)), None, "{host}");
         }
     }
 }
