@@ -2,17 +2,14 @@
 """Measures Apache Kafka and Klamm on this machine and prints a table. `cargo xtask bench` builds everything that this needs and starts it."""
 import argparse
 import dataclasses
-import json
 import os
 import re
 import shutil
 import statistics
 import sys
 import tempfile
-import time
 from collections.abc import Iterator
 from itertools import zip_longest
-from typing import TextIO
 
 import cluster_phases
 import coordinator_phases
@@ -25,10 +22,8 @@ from cluster import IDS, Cluster
 from counts_phase import counts
 from machine import BASELINE, Broker, congestion_control, unused_ports
 from production_phase import production
+from result_file import FAILED_RUNS, ResultFile, Results
 from tls_phase import tls
-
-# The values of each row, by column.
-Results = dict[str, dict[str, list[float]]]
 
 BROKERS = ["Kafka", "Klamm"]
 CLUSTER_PHASES = cluster_phases.ALL | coordinator_phases.THREE_BROKERS | {"production": production, "counts": counts}
@@ -88,39 +83,28 @@ RELATIVE_TO_FLOOR = [(r"^fixed3s, broker CPU-s/GB$", 2), (r"^(produce|consume) 1
 RELATIVE_TO_BASELINE = (r"^(Java: )?produce .*, broker CPU-s/GB$", 1.05)
 
 
-def record(column, row, value, results, out):
-    print(f"   {column}: {row}: {value:.4g}", flush=True)
-    results.setdefault(row, {}).setdefault(column, []).append(value)
-    out.write(json.dumps({"broker": column, "row": row, "value": value}) + "\n")
-    out.flush()
-
-
-def measure_floor(folder, results, out):
+def measure_floor(folder: str, out: ResultFile) -> None:
     print(f"-- {floor.COLUMN}", flush=True)
     for row, value in floor.measure(folder).items():
-        record(floor.COLUMN, row, value, results, out)
+        out.record(floor.COLUMN, row, value)
 
 
-def measure(broker: Broker | Cluster, name: str, scale: phases.Scale, results: Results, out: TextIO) -> Iterator[None]:
+def measure(broker: Broker | Cluster, name: str, scale: phases.Scale, out: ResultFile) -> Iterator[None]:
     """Runs a phase, and pauses after each row."""
     print(f"-- {broker.name}: {name}", flush=True)
     try:
         for row, value in PHASES[name](broker, scale):
-            record(broker.name, row, value, results, out)
+            out.record(broker.name, row, value)
             yield
     except Exception as failure:
-        print(f"   FAILED: {failure!r}", flush=True)
-        out.write(json.dumps({"broker": broker.name, "phase": name, "failed": repr(failure)}) + "\n")
-        results.setdefault(f"failed runs of {name}", {}).setdefault(broker.name, []).append(1)
+        out.record_failure(broker.name, name, failure)
         broker.kill()
 
 
-def measure_series(
-    together: list[Broker | Cluster], series: list[str], scale: phases.Scale, results: Results, out: TextIO
-) -> None:
+def measure_series(together: list[Broker | Cluster], series: list[str], scale: phases.Scale, out: ResultFile) -> None:
     """The brokers take turns after each row."""
     for name in series:
-        for _ in zip_longest(*(measure(broker, name, scale, results, out) for broker in together)):
+        for _ in zip_longest(*(measure(broker, name, scale, out) for broker in together)):
             pass
 
     for broker in together:
@@ -191,18 +175,6 @@ def table(results, names):
     return "\n".join(lines)
 
 
-def read_results(path):
-    """Reads the results that `record` and `measure` have written."""
-    results = {}
-    with open(path) as file:
-        for line in map(json.loads, file):
-            if "row" in line:
-                results.setdefault(line["row"], {}).setdefault(line["broker"], []).append(line["value"])
-            elif "failed" in line:
-                results.setdefault(f"failed runs of {line['phase']}", {}).setdefault(line["broker"], []).append(1)
-    return results
-
-
 def show(results, names):
     """Prints the table and the missed aims. Returns false if a run has failed or Klamm has lost records."""
     print(table(results, names))
@@ -210,7 +182,7 @@ def show(results, names):
     print("\nMissed aims:" if missed else "\nNo aim is missed.")
     for row in missed:
         print(f"- {row}: {number(results[row]['Klamm'])}, aim {verdicts(row, results)}")
-    failures = [row for row in results if row.startswith("failed runs of ") or (row in missed and re.search(FAILURES, row))]
+    failures = [row for row in results if row.startswith(FAILED_RUNS) or (row in missed and re.search(FAILURES, row))]
     for row in failures:
         print(f"FAILED: {row}")
     return not failures
@@ -230,10 +202,10 @@ def main():
         print("`wide` runs `peak`. For many partitions, use `cargo xtask bench capacity partitions`.", file=sys.stderr)
         options.phases = ["peak" if name == "wide" else name for name in options.phases]
     if options.table:
-        results = read_results(options.out)
+        results = ResultFile.read(options.out).values
         has_baseline = any(BASELINE in by_broker for by_broker in results.values())
         sys.exit(not show(results, BROKERS + ([BASELINE] if has_baseline else [])))
-    folder, ports, results = tempfile.mkdtemp(prefix="klamm-bench-"), unused_ports(2 * len(IDS)), {}
+    folder, ports, out = tempfile.mkdtemp(prefix="klamm-bench-"), unused_ports(2 * len(IDS)), ResultFile(options.out)
     scale = phases.QUICK if options.quick else phases.FULL
     if options.kills:
         scale = dataclasses.replace(scale, kills=options.kills)
@@ -242,22 +214,21 @@ def main():
     brokers = [Broker(name, ports[2 * at:] + ports, f"{folder}/{name}") for at, name in enumerate(names)]
     clusters = [Cluster(name, ports, f"{folder}/{name}") for name in names]
     try:
-        with open(options.out, "a") as out:
-            out.write(json.dumps({"time": time.strftime("%F %T"), "versions": [broker.version() for broker in brokers], "quick": options.quick}) + "\n")
-            for _ in range(options.runs):
-                if PHASES_WITH_FLOOR.intersection(options.phases):
-                    measure_floor(folder, results, out)
-                # The brokers alternate after each series, so that other load on the machine affects both.
-                for series in series_of(options.phases):
-                    measured = clusters if series[0] in CLUSTER_PHASES else brokers
-                    for together in [measured] if series[0] in IN_TURNS else [[one] for one in measured]:
-                        measure_series(together, series, scale, results, out)
+        out.begin_run([broker.version() for broker in brokers], options.quick)
+        for _ in range(options.runs):
+            if PHASES_WITH_FLOOR.intersection(options.phases):
+                measure_floor(folder, out)
+            # The brokers alternate after each series, so that other load on the machine affects both.
+            for series in series_of(options.phases):
+                measured = clusters if series[0] in CLUSTER_PHASES else brokers
+                for together in [measured] if series[0] in IN_TURNS else [[one] for one in measured]:
+                    measure_series(together, series, scale, out)
     finally:
         for broker in brokers + clusters:
             broker.kill()
         shutil.rmtree(folder, ignore_errors=True)
     print(f"\n{' and '.join(broker.version() for broker in brokers)}, {os.cpu_count()} cores shared with the clients, TCP {congestion_control()}, {'quick, ' if options.quick else ''}{options.runs} run(s)\n")
-    sys.exit(not show(results, [broker.name for broker in brokers]))
+    sys.exit(not show(out.values, [broker.name for broker in brokers]))
 
 
 if __name__ == "__main__":

@@ -1,7 +1,6 @@
 """`cargo xtask bench capacity`: the work that one core of a broker does, beside Apache Kafka and a floor."""
 
 import argparse
-import json
 import os
 import statistics
 import subprocess
@@ -18,6 +17,7 @@ import loads
 from capacity_servers import CORES, LOAD_CORES, Brokers, Floor, on_cores
 from loads import Load
 from machine import congestion_control, write_key_store
+from result_file import ResultFile
 from warm import NOT_WARM
 
 KAFKA = "Kafka"
@@ -171,6 +171,10 @@ def spread(values: Iterable[float], form: str) -> str:
     return f"{statistics.median(ordered):{form}} ({ordered[0]:{form}}–{ordered[-1]:{form}})"
 
 
+def compiler_cores(samples: list[Sample]) -> float:
+    return statistics.median(one.compiler_cores for one in samples)
+
+
 def print_table(results: dict[Row, dict[str, list[Sample]]]) -> None:
     print("| Load | Server | Batches/s | × Kafka | × floor | CPU, µs | p99, ms | Its core | Load's core | JIT | Aim |")
     print("|---|---|--:|--:|--:|--:|--:|--:|--:|--:|---|")
@@ -178,7 +182,7 @@ def print_table(results: dict[Row, dict[str, list[Sample]]]) -> None:
     for row, by_server in results.items():
         rates = {name: statistics.median(one.rate for one in samples) for name, samples in by_server.items()}
         for name, samples in by_server.items():
-            compilers = statistics.median(one.compiler_cores for one in samples)
+            compilers = compiler_cores(samples)
             cells = [
                 row.title,
                 name,
@@ -194,18 +198,13 @@ def print_table(results: dict[Row, dict[str, list[Sample]]]) -> None:
             print(f"| {' | '.join(cells)} |")
 
 
-def append_results(results: dict[Row, dict[str, list[Sample]]], path: str) -> None:
-    """Writes the rows in the format of bench.py."""
-    with open(path, "a") as out:
-        for row, by_server in results.items():
-            for name, samples in by_server.items():
-                values = [(f"{row.title}: batches per second", one.rate) for one in samples]
-                compilers = statistics.median(one.compiler_cores for one in samples)
-                if compilers >= SETTLED_CORES:
-                    values.append((NOT_WARM.format(row.title), compilers))
-
-                for title, value in values:
-                    print(json.dumps({"broker": name, "row": title, "value": value}), file=out)
+def record_results(results: dict[Row, dict[str, list[Sample]]], out: ResultFile) -> None:
+    for row, by_server in results.items():
+        for name, samples in by_server.items():
+            for one in samples:
+                out.record(name, f"{row.title}: batches per second", one.rate)
+            if (compilers := compiler_cores(samples)) >= SETTLED_CORES:
+                out.record(name, NOT_WARM.format(row.title), compilers)
 
 
 def parse_options() -> argparse.Namespace:
@@ -241,9 +240,9 @@ def main() -> None:
         try:
             benchmark.run(programs, [ROWS[name] for name in options.rows])
         finally:
+            record_results(benchmark.samples, ResultFile(options.out))
             print(f"\n{len(CORES)} cores, TCP {congestion_control()}, {options.rounds} × {options.seconds} s\n")
             print_table(benchmark.samples)
-            append_results(benchmark.samples, options.out)
             print(f"\nThe run took {(time.monotonic() - began) / 60:.1f} minutes.")
 
     if benchmark.failures:

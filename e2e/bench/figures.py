@@ -4,7 +4,6 @@
 A page has each block between `<!-- figures: NAME -->` and `<!-- /figures -->`.
 """
 
-import json
 import os
 import re
 import statistics
@@ -14,6 +13,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 import first_run
+from result_file import FAILED_RUNS, ResultFile
 from warm import NOT_WARM
 
 PAGES = [first_run.ROOT / "README.md", first_run.ROOT / "docs/reference/measurements.md"]
@@ -37,25 +37,21 @@ class Figure:
 
 class Results:
     def __init__(self, path: Path) -> None:
-        self.values: dict[tuple[str, str], list[float]] = {}
-        self.kafka = "Apache Kafka"
+        file = ResultFile.read(path)
+        self.values = file.values
+        self.kafka = next((one for one in file.versions if "Kafka" in one), "Apache Kafka")
 
-        for line in map(json.loads, path.read_text().splitlines()):
-            if "failed" in line:
-                raise UnusableResults(f"the phase {line['phase']} has failed with {line['broker']}")
-            if "versions" in line:
-                self.kafka = next((one for one in line["versions"] if "Kafka" in one), self.kafka)
-            else:
-                self.values.setdefault((line["broker"], line["row"]), []).append(line["value"])
+        if failed := [row for row in self.values if row.startswith(FAILED_RUNS)]:
+            raise UnusableResults(f"the file has {', '.join(failed)}")
 
     def median(self, broker: str, row: str) -> float:
-        if (broker, row) not in self.values:
+        if broker not in self.values.get(row, {}):
             raise UnusableResults(f"{broker} has no result for `{row}`")
-        return statistics.median(self.values[broker, row])
+        return statistics.median(self.values[row][broker])
 
     def objection(self, figure: Figure) -> str | None:
         """Says why a figure would mislead."""
-        if ("Kafka", NOT_WARM.format(figure.warm_up)) in self.values:
+        if "Kafka" in self.values.get(NOT_WARM.format(figure.warm_up), {}):
             return "Kafka was not warm"
         if figure.stolen and max(self.median(broker, figure.stolen) for broker in ("Klamm", "Kafka")) > STOLEN_MS_MAX:
             return "the hypervisor has stopped the machine"

@@ -2,7 +2,6 @@
 """Times the README's first commands in a new clone of HEAD. The crates are downloaded beforehand."""
 
 import argparse
-import json
 import os
 import signal
 import socket
@@ -12,6 +11,8 @@ import tempfile
 import time
 from collections.abc import Iterator
 from pathlib import Path
+
+from result_file import ResultFile
 
 ROOT = Path(__file__).resolve().parents[2]
 BOOTSTRAP = ("127.0.0.1", 9092)
@@ -65,13 +66,11 @@ def measure(clone: Path) -> Iterator[tuple[str, float]]:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--out", default="bench.jsonl", help="file for all results")
-    parser.add_argument("--clone", type=Path, help="keep the clone in this new folder")
-    options = parser.parse_args()
+    out = ResultFile(parser.parse_args().out)
 
-    with tempfile.TemporaryDirectory(prefix="klamm-bench-") as folder, open(options.out, "a") as out:
-        for row, seconds in measure((options.clone or Path(folder)).absolute()):
-            print(f"   Klamm: {row}: {seconds:.0f}", flush=True)
-            print(json.dumps({"broker": "Klamm", "row": row, "value": seconds}), file=out, flush=True)
+    with tempfile.TemporaryDirectory(prefix="klamm-bench-") as folder:
+        for row, seconds in measure(Path(folder)):
+            out.record("Klamm", row, seconds)
 
 
 if __name__ == "__main__":
