@@ -2,6 +2,7 @@
 
 use crate::{
     connect::{withheld_login, worker_login},
+    local::{DATA_VARIABLE, DEFAULT_DATA},
     up::{WorkerAddress, workers_of},
 };
 use anyhow::Context;
@@ -23,7 +24,7 @@ pub struct Workers {
     #[arg(long, env = "KLAMM_CONNECT_IF_UP", value_name = "URL", hide_env_values = true, global = true)]
     connect_if_up: Vec<String>,
     /// Data directory of `klamm up`, in which its workers are looked up
-    #[arg(long, env = "KLAMM_UP_DATA", default_value = ".klamm", value_name = "DIR", global = true)]
+    #[arg(long, env = DATA_VARIABLE, default_value = DEFAULT_DATA, value_name = "DIR", global = true)]
     data: PathBuf,
 }
 

@@ -239,7 +239,7 @@ impl Folder {
 
     /// The command that stops this cluster. It leaves `--data` out if the default leads here.
     pub fn down_command(&self) -> String {
-        let default = Path::new(super::DEFAULT);
+        let default = Path::new(super::DEFAULT_DATA);
         let is_default = platform::canonical(default).is_ok_and(|path| path == self.data());
 
         super::down_command(if is_default { default } else { self.data() })

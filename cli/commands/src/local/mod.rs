@@ -29,20 +29,20 @@ use std::{
     time::{Duration, Instant},
 };
 
-const DEFAULT: &str = ".klamm";
-const VARIABLE: &str = "KLAMM_UP_DATA";
+pub const DEFAULT_DATA: &str = ".klamm";
+pub const DATA_VARIABLE: &str = "KLAMM_UP_DATA";
 
 #[derive(Args)]
 pub struct DataFolder {
     /// Directory for the data, with a subdirectory for each cluster
-    #[arg(long = "data", env = VARIABLE, default_value = DEFAULT, value_name = "DIR")]
+    #[arg(long = "data", env = DATA_VARIABLE, default_value = DEFAULT_DATA, value_name = "DIR")]
     pub path: PathBuf,
 }
 
 /// The command that stops the clusters of a data folder.
 pub fn down_command(data: &Path) -> String {
     // The variable may have been set for this command alone, or for the whole shell.
-    match data == Path::new(DEFAULT) && std::env::var_os(VARIABLE).is_none() {
+    match data == Path::new(DEFAULT_DATA) && std::env::var_os(DATA_VARIABLE).is_none() {
         true => "klamm down".to_owned(),
         false => format!("klamm down --data {}", shell_word(data)),
     }

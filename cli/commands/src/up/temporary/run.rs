@@ -3,7 +3,7 @@
 use super::{TemporaryCluster, defaults};
 use crate::{
     Exit,
-    local::{DataFolder, ForeignProcess, Supervisor},
+    local::{DATA_VARIABLE, DataFolder, ForeignProcess, Supervisor},
     output,
     up::{
         self,
@@ -114,7 +114,7 @@ fn command(words: &[OsString], endpoints: &Endpoints) -> anyhow::Result<Command>
     command.env("KLAMM_BOOTSTRAP", &endpoints.bootstrap_servers);
     command.env("KAFKA_BOOTSTRAP_SERVERS", &endpoints.bootstrap_servers);
     command.env("SCHEMA_REGISTRY_URL", endpoints.registry_url.as_deref().unwrap_or_default());
-    command.env("KLAMM_UP_DATA", &endpoints.data_dir);
+    command.env(DATA_VARIABLE, &endpoints.data_dir);
 
     // The caller's values belong to another cluster.
     command.env_remove("KLAMM_REGISTRY").env_remove("KLAMM_CONNECT").env_remove("KLAMM_COMMAND_CONFIG");
