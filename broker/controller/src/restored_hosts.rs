@@ -1,16 +1,16 @@
 //! Finds the controllers of a cluster that was restored into another Kubernetes namespace.
 //!
-//! The metadata log has the addresses of the voters, and only a leader can change them. A node that is only a controller
-//! advertises `SERVICE.NAMESPACE.svc`, so the voters of a copy would ask those of the original for their votes, and
-//! never elect a leader. Once they have one, each of them updates its address in the log.
+//! The metadata log has the addresses of the voters, and only a leader can change them. A node that is only a
+//! controller advertises `SERVICE.NAMESPACE.svc`, so the voters of a copy would ask those of the original for their
+//! votes, and never elect a leader. Once they have one, each of them updates its address in the log.
 
 use crate::quorum_lane::Address;
 
-/// Returns the bootstrap server that has the Service name of `stored`, but lies in `namespace`. That is the namespace of
-/// this node's certificate.
+/// Returns the bootstrap server that has the Service name of `stored`, but lies in `namespace`. That is the namespace
+/// of this node's certificate.
 ///
-/// A cluster that spans namespaces may use one Service name in all of them. So a bootstrap server is never replaced, and
-/// none replaces an address while the log has it among those of the `other_voters`.
+/// A cluster that spans namespaces may use one Service name in all of them. So a bootstrap server is never replaced,
+/// and none replaces an address while the log has it among those of the `other_voters`.
 pub(super) fn own_address<'a>(
     stored: &Address,
     namespace: &str,
