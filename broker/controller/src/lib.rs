@@ -354,7 +354,13 @@ impl Controller {
         let arrived = self.context.broker_sessions.now();
         let command = Command::QuorumRequest { request, bytes_max, reply, arrived };
         self.mailbox.send(command).map_err(|_| NotController)?;
-        receive.await.map_err(|_| NotController)
+
+        // A command that is sent while the driver ends may stay in the mailbox, and its reply channel with it.
+        tokio::select! {
+            biased;
+            reply = receive => reply.map_err(|_| NotController),
+            () = self.mailbox.closed() => Err(NotController),
+        }
     }
 
     /// Hands the leadership of the quorum over if this node has it and there is another voter. Returns when another node leads, or after

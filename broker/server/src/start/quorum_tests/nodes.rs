@@ -25,6 +25,7 @@ use klamm_storage::LogDir;
 use klamm_types::{BrokerId, DirectoryId, Offset, TopicId};
 use klamm_world::{BoxFuture, World, real};
 use std::{
+    panic::Location,
     path::PathBuf,
     sync::{Arc, Mutex},
     time::Duration,
@@ -93,8 +94,14 @@ impl Published {
 }
 
 /// Fails the test if the future takes too long.
-pub async fn within<T>(future: impl Future<Output = T>) -> T {
-    tokio::time::timeout(PATIENCE, future).await.expect("the future completes in time")
+#[track_caller]
+pub fn within<T>(future: impl Future<Output = T>) -> impl Future<Output = T> {
+    let caller = Location::caller();
+
+    async move {
+        let result = tokio::time::timeout(PATIENCE, future).await;
+        result.unwrap_or_else(|_| panic!("the wait at {caller} has timed out"))
+    }
 }
 
 /// The identity, port and disk directory of a node.
