@@ -2,7 +2,7 @@
 
 use klamm_auth::{
     session::NodeLogin,
-    tls::{self, Members, SslSettings, Stores, TlsError},
+    tls::{self, SslSettings, Stores, TlsError},
 };
 use klamm_client::{ClientError, Connection, TlsConnector};
 use klamm_settings::{Layers, Settings, elements, keys};
@@ -29,7 +29,6 @@ pub struct Peers {
     tls: BTreeMap<Str, TlsConnector>,
     logins: Arc<BTreeMap<Str, NodeLogin>>,
     request_max: Duration,
-    members: Option<Members>,
 }
 
 impl Peers {
@@ -57,13 +56,7 @@ impl Peers {
             tls,
             logins: Arc::new(logins),
             request_max: settings.read(keys::REQUEST_TIMEOUT_MS),
-            members: Members::of_certificate(world.disk.as_ref(), settings)?,
         })
-    }
-
-    /// The Kubernetes namespace in this node's certificate.
-    pub(super) fn namespace(&self) -> Option<&str> {
-        self.members.as_ref().map(Members::namespace)
     }
 
     /// The TLS configuration for a listener of other nodes.

@@ -5,7 +5,7 @@ use crate::{
     Peers,
     activity::ActivityMeter,
     quorum_lane::{Address, Lane, LaneContext, PendingRequest},
-    restored_hosts::own_address,
+    restored_hosts::Move,
 };
 use klamm_quorum::{Endpoint, Failure, Quorum, Request, RequestId, Target};
 use klamm_settings::{Settings, elements, keys};
@@ -87,13 +87,16 @@ impl QuorumClients {
 
     fn address_of(&self, quorum: &Quorum, node: BrokerId) -> Option<Address> {
         let stored = self.address(quorum.endpoints_of(node))?;
-        // A new node has no voters yet, so it could not tell whose address a bootstrap server has.
-        let namespace = self.context.peers.namespace().filter(|_| quorum.voters().get(node).is_some());
-        let Some(namespace) = namespace else { return Some(stored) };
 
-        let others = quorum.voters().iter().filter(|voter| voter.key.id != node);
-        let others = others.filter_map(|voter| self.address(&voter.endpoints));
-        Some(own_address(&stored, namespace, &self.bootstrap, others).cloned().unwrap_or(stored))
+        Some(self.address_after_restore(quorum, &stored).cloned().unwrap_or(stored))
+    }
+
+    fn address_after_restore(&self, quorum: &Quorum, stored: &Address) -> Option<&Address> {
+        let me = quorum.me().id;
+        let logged = self.address(&quorum.voters().get(me)?.endpoints)?;
+        let advertised = self.address(quorum.endpoints_of(me))?;
+
+        Move::between(&logged, &advertised)?.new_address(stored, &self.bootstrap)
     }
 
     fn address(&self, endpoints: &[Endpoint]) -> Option<Address> {
