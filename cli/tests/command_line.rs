@@ -178,18 +178,15 @@ fn a_hint_to_delete_data_names_its_directory_and_the_other_clusters_there() {
     let error = home.fail(shrink, b"");
     assert!(error.contains(&format!("also the cluster in {}", west.join("small").display())), "{error}");
 
-    // The shell into which the hint is pasted may or may not have the variable.
-    let with_variable = |arguments: &str| {
-        let refusal = home.command(arguments).env("KLAMM_UP_DATA", "west").output().unwrap();
-        String::from_utf8_lossy(&refusal.stderr).into_owned()
-    };
-    let error = with_variable("up --detach --brokers 1");
+    let error = home.fail("up --detach --data west --restore-from backup", b"");
     assert!(error.contains(&hint), "{error}");
 
-    std::fs::remove_dir(home.path.join(".klamm")).unwrap();
-    std::fs::rename(west, home.path.join(".klamm")).unwrap();
-    let error = with_variable("up --detach --data .klamm --brokers 1");
-    assert!(error.contains("`klamm down --data .klamm --delete-data`"), "{error}");
+    // The hint may be pasted into a shell in which the default is another directory.
+    let default = west.with_file_name(".klamm");
+    std::fs::remove_dir(&default).unwrap();
+    std::fs::rename(west, &default).unwrap();
+    let error = home.fail("up --detach --brokers 1", b"");
+    assert!(error.contains(&format!("`klamm down --data {} --delete-data`", default.display())), "{error}");
 }
 
 #[test]

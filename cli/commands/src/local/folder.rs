@@ -245,11 +245,14 @@ impl Folder {
         super::down_command(if is_default { default } else { self.data() })
     }
 
-    /// Says how to delete this cluster, and names the clusters that the same command deletes too.
+    /// Says how to delete this cluster, and names the clusters that the same command deletes too. The path is
+    /// always absolute, because a shell with another working directory or environment has another default.
     pub fn deletion_hint(&self) -> anyhow::Result<String> {
-        let mut hint = format!("`{} --delete-data` deletes the data of all brokers", self.down_command());
+        let data = platform::canonical(self.data())?;
+        let mut hint =
+            format!("`{} --delete-data` deletes the data of all brokers", super::down_command(&data));
 
-        for other in Self::all_in(self.data())? {
+        for other in Self::all_in(&data)? {
             if other.path.file_name() != self.path.file_name() {
                 hint += &format!(", and also the cluster in {}", other.path.display());
             }
