@@ -29,7 +29,7 @@ jobs:
     container: {image: "rust:1.95.0-bookworm", options: --privileged --init --shm-size=6g}
     steps:
     - uses: actions/checkout@v4
-      with: {persist-credentials: false, fetch-depth: 0} # the tests of upgrades build earlier commits
+      with: {persist-credentials: false, fetch-depth: 0} # the tests of upgrades build the last release
     - uses: actions/setup-go@v5
       with: {go-version: stable, cache: false}
     - uses: actions/setup-node@v4

@@ -134,7 +134,6 @@ fn detached_cluster_runs_until_down() {
     assert!(home.succeed("up -f cluster.yaml", b"").contains("The cluster small is ready"));
     assert_eq!(home.pid("0"), pid, "an unchanged file restarts nothing");
 
-    // as if an older version had started the cluster
     std::fs::remove_file(home.path.join(".klamm/small/applied.json")).unwrap();
     let error = home.fail("up -f cluster.yaml", b"");
     assert!(error.contains("is already running") && error.contains("`klamm down`"), "{error}");

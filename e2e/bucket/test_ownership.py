@@ -1,13 +1,12 @@
 """Buckets and volumes that do not match, and the remedies that the errors name."""
 
-import os
 import re
 import shutil
 
 import pytest
 from buckets import TIERED, cluster_with, configure, stop, values, wait_for_backup, wait_for_error, wait_until_tiered
 from confluent_kafka import TopicPartition
-from harness.klamm import klamm, program
+from harness.klamm import klamm
 from harness.processes import eventually
 
 VALUES = [f"{number:06}".ljust(1000, "x").encode() for number in range(3000)]
@@ -128,24 +127,3 @@ def test_a_lost_head_is_rebuilt_when_its_objects_are_there(tmp_path, remedy):
         admin = cluster.admin()
         next(iter(admin.delete_records([TopicPartition("events", 0, start)]).values())).result()
     check_backup(cluster, tmp_path / "lake", VALUES[start:])
-
-
-@pytest.mark.long
-def test_the_backup_goes_on_through_a_rolling_upgrade(tmp_path):
-    lake = tmp_path / "lake"
-    env = {"KLAMM_BROKER": os.environ["KLAMM_EARLIER_BROKER"]}
-    cluster = tiered_cluster(tmp_path, size=3, env=env, settings={"klamm.backup.history.ms": None})
-    expected = list(VALUES)
-    for number, node in enumerate(cluster.nodes):
-        node.stop()
-        node.env = {"KLAMM_BROKER": program("klamm-broker")}
-        cluster.start().produce("events", VALUES[:500])
-        expected += VALUES[:500]
-        wait_for_backup(cluster)
-        drill = cluster_with(tmp_path / f"drill-{number}", source=lake).start()
-        assert values(drill, "events") == values(cluster, "events") == expected
-        drill.kill()
-
-    eventually("there are restore points", lambda: "Topics at" in klamm("backup", "describe", lake).stdout)
-    check_backup(cluster, lake, expected)
-    klamm("backup", "verify", lake)

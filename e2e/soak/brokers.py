@@ -11,7 +11,6 @@ from buckets import backup_age, configure, wait_for_backup
 from confluent_kafka import Producer
 from harness import Cluster, Process, eventually, klamm, ports
 from harness.faults import WallClock
-from harness.processes import PROGRAMS
 
 USER = "shop"
 DISK_MIB = 1024
@@ -37,9 +36,8 @@ SHORT_TIMES = {
     "klamm.scrub.interval.ms": 3000,
     "log.retention.check.interval.ms": 2000,
     "log.cleaner.backoff.ms": 1000,
+    "klamm.backup.history.ms": 60_000,
 }
-# The brokers of 309b13e5 refuse this setting.
-HISTORY = {"klamm.backup.history.ms": 60_000}
 
 
 def write_certificate(folder: Path) -> tuple[Path, Path]:
@@ -63,7 +61,7 @@ class Brokers(Cluster):
         key, self.certificate = write_certificate(folder)
         shared = {"ssl.keystore.location": key, "ssl.truststore.location": self.certificate}
         shared |= {"klamm.bucket.url": bucket} | settings
-        configure(self, SETTINGS | SHORT_TIMES | shared | (HISTORY if programs == PROGRAMS else {}))
+        configure(self, SETTINGS | SHORT_TIMES | shared)
 
         self.clocks = [WallClock(node) for node in self.nodes]
         # The other brokers reach a broker's inter-broker listener through its proxy.

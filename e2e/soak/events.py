@@ -10,8 +10,6 @@ from pathlib import Path
 from typing import TypeVar
 
 import orders
-from brokers import HISTORY
-from buckets import configure
 from harness import Process, eventually, http
 from harness.faults import delayed_writes
 from harness.processes import PROGRAMS, launcher
@@ -279,7 +277,6 @@ def switch_over(shop: Shop, _: Turn) -> None:
 def upgrade(shop: Shop, _: Turn) -> None:
     """One process after the other gets the programs under test."""
     shop.programs = PROGRAMS
-    configure(shop.brokers, HISTORY)
     for node in shop.brokers.nodes:
         assert node.stop() == 0, f"a broker has not stopped cleanly: {node.log}"
         node.env = node.env | {"KLAMM_BROKER": str(PROGRAMS / "klamm-broker")}

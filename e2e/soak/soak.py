@@ -79,8 +79,7 @@ def parse() -> argparse.Namespace:
     parser.add_argument("--seed", type=int, required=True)
     parser.add_argument("--minutes", type=float, required=True)
     parser.add_argument("--event", action="append", choices=[kind.name for kind in KINDS], help="only this kind")
-    parser.add_argument("--first-programs", type=Path, default=PROGRAMS, help="folder of the first broker and worker")
-    parser.add_argument("--upgrade", action="store_true", help="begin with an upgrade to $KLAMM_PROGRAMS")
+    parser.add_argument("--upgrade-from", type=Path, help="begin with the programs of this folder, and upgrade them")
     parser.add_argument("--promoted", action="store_true", help="begin with a switchover to a standby")
     return parser.parse_args()
 
@@ -90,7 +89,7 @@ def select_kinds(options: argparse.Namespace) -> list[Kind]:
     if options.promoted and not options.event:
         kinds = [kind for kind in kinds if kind.run is not restore_cluster]  # it would replace the promoted cluster
 
-    brokers = [programs / "klamm-broker" for programs in (options.first_programs, PROGRAMS)]
+    brokers = [programs / "klamm-broker" for programs in (options.upgrade_from or PROGRAMS, PROGRAMS)]
     if all(b"libc.so" in subprocess.run(["ldd", broker], capture_output=True).stdout for broker in brokers):
         return kinds
 
@@ -105,11 +104,11 @@ def select_kinds(options: argparse.Namespace) -> list[Kind]:
 def main() -> None:
     options = parse()
     kinds = select_kinds(options)
-    openings = [kind for kind, is_wanted in [(UPGRADE, options.upgrade), (SWITCH_OVER, options.promoted)] if is_wanted]
+    openings = [kind for kind, wanted in [(UPGRADE, options.upgrade_from), (SWITCH_OVER, options.promoted)] if wanted]
     rounds = schedule.plan(options.seed, 60 * options.minutes, kinds, openings)
     folder = Path(tempfile.mkdtemp(prefix=f"klamm-soak-{options.seed}-"))
 
-    shop = Shop(folder, options.first_programs, options.seed)
+    shop = Shop(folder, options.upgrade_from or PROGRAMS, options.seed)
     run = Run(shop)
     try:
         run.soak(rounds)

@@ -12,7 +12,7 @@ from pathlib import Path
 from threading import Event
 
 import pytest
-from buckets import KEEPS_HISTORY, cluster_with, commit, committed, stop, values, wait_for_backup, wait_for_error
+from buckets import KEEPS_HISTORY, cluster_with, commit, committed, stop, values, wait_for_backup
 from confluent_kafka import KafkaError, KafkaException, Producer
 from harness.processes import PROGRAMS, eventually, http
 
@@ -45,9 +45,6 @@ VARYING = [
     r"quorum_epoch",
     r"raftmetrics_(current_(leader|vote|epoch)|high_watermark|log_end)|^cluster quorum.*\.(end|lag|role|epoch)$",
 ]
-
-# Remedies that have been corrected since the release. They must exist too.
-CORRECTED = [r"findings\[abandoned-group\]\.change$"]
 
 # These checks judge the machine, or how long the cluster has run.
 OF_THE_MACHINE = r"slow-disk|disk-space|swapping|cpu-wait"
@@ -165,22 +162,6 @@ def test_a_rolling_upgrade_loses_nothing_and_serves_both_command_lines(released,
     assert sorted(values(restored, "load"), key=int) == load.result()
 
 
-def test_a_malformed_hold_that_the_release_accepted_stops_deletions_until_it_is_removed(released):
-    setting = "klamm.bucket.hold.broken"
-    run(RELEASED, released, f"cluster config --set {setting}=x")
-    stop(released)
-    start(released, PROGRAMS)
-
-    wait_for_error(released, f"{setting} of all brokers is malformed")
-    run(PROGRAMS, released, "topics delete orders", codes=(1,))
-    assert sorted(values(released, "orders")) == sorted(VALUES * 3)
-
-    run(PROGRAMS, released, f"cluster config --unset {setting}")
-    wait_for_backup(released)
-    run(PROGRAMS, released, f"cluster config --set {setting}=x", codes=(1,))
-    run(PROGRAMS, released, "topics delete orders")
-
-
 def fields(path, value):
     if isinstance(value, dict):
         for name, inner in value.items():
@@ -216,7 +197,7 @@ def observe(programs, cluster):
 
     found = defaultdict(list)
     for name, value in pairs:
-        found[name] += [] if value is None or re.search("|".join(VARYING + CORRECTED), name) else [value]
+        found[name] += [] if value is None or re.search("|".join(VARYING), name) else [value]
     return {name: sorted(seen, key=str) for name, seen in found.items() if not re.search(OF_THE_MACHINE, name)}
 
 

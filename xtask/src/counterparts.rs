@@ -16,13 +16,6 @@ pub const STANDBY: &str = "e2e/standby";
 pub const TESTING: &str = "e2e/testing";
 pub const UPGRADE: &str = "e2e/upgrade";
 
-/// The last release whose bucket has no history, and whose JDBC connectors have only the legacy mapping.
-pub const EARLIER: &str = "309b13e5";
-
-/// They name the programs of that release, which saves their build.
-const EARLIER_BROKER: &str = "KLAMM_EARLIER_BROKER";
-const EARLIER_WORKER: &str = "KLAMM_EARLIER_WORKER";
-
 #[derive(clap::Args)]
 pub struct Args {
     /// Also run the long tests
@@ -43,34 +36,9 @@ pub fn run(folder: &str, args: &Args) -> Result<()> {
     shell::run(&mut pytest(folder, args)?)
 }
 
-pub fn run_connectors(args: &Args) -> Result<()> {
-    run_with_earlier(CONNECTORS, args, "klamm-worker", EARLIER_WORKER)
-}
-
-pub fn run_bucket(args: &Args) -> Result<()> {
-    run_with_earlier(BUCKET, args, "klamm-broker", EARLIER_BROKER)
-}
-
-/// `KLAMM_RELEASED_PROGRAMS` names a folder with the programs of the last release, which saves their build.
 pub fn run_upgrade(args: &Args) -> Result<()> {
-    let variable = "KLAMM_RELEASED_PROGRAMS";
-    let released = match std::env::var_os(variable) {
-        Some(given) => std::path::absolute(given)?,
-        None => revision::build(&revision::unpack(revision::LAST_RELEASE)?, &["klamm", "klamm-broker"])?,
-    };
-    shell::run(pytest(UPGRADE, args)?.env(variable, released))
-}
-
-/// The long tests include an upgrade from the program that `variable` names.
-fn run_with_earlier(folder: &str, args: &Args, program: &str, variable: &str) -> Result<()> {
-    let mut pytest = pytest(folder, args)?;
-
-    if (args.long || args.only_long) && std::env::var_os(variable).is_none() {
-        let programs = revision::build(&revision::unpack(EARLIER)?, &[program])?;
-        pytest.env(variable, programs.join(program));
-    }
-
-    shell::run(&mut pytest)
+    let released = revision::build(&["klamm", "klamm-broker"])?;
+    shell::run(pytest(UPGRADE, args)?.env(revision::PROGRAMS_VARIABLE, released))
 }
 
 fn pytest(folder: &str, args: &Args) -> Result<Command> {

@@ -9,9 +9,6 @@ use crate::{counterparts, images::programs, profile::Profile, revision, shell};
 /// It also has the tests of the soak's own checks.
 pub const DIRECTORY: &str = "e2e/soak";
 
-/// The programs that `--upgrade` and `--earlier` take from commit 309b13e5.
-const EARLIER_PROGRAMS: [&str; 2] = ["klamm-broker", programs::WORKER];
-
 #[derive(clap::Args)]
 pub struct Args {
     /// Seed of the events and of the rows
@@ -26,14 +23,11 @@ pub struct Args {
     /// Test unoptimised programs, which share their build with the other tests
     #[arg(long)]
     debug: bool,
-    /// Begin with the brokers and workers of commit 309b13e5, and upgrade them
+    /// Begin with the brokers and workers of the last release, and upgrade them
     #[arg(long)]
     upgrade: bool,
-    /// Run those brokers and workers all the time, to show that the checks find their faults
-    #[arg(long, conflicts_with = "upgrade")]
-    earlier: bool,
     /// Begin with a switchover to a standby, so that the events happen to a promoted cluster
-    #[arg(long, conflicts_with = "earlier")]
+    #[arg(long)]
     promoted: bool,
 }
 
@@ -53,10 +47,8 @@ pub fn run(args: &Args) -> Result<()> {
     soak.args(["--seed", &args.seed.to_string(), "--minutes", &args.minutes.to_string()]);
     soak.args(args.events.iter().flat_map(|name| ["--event", name]));
     soak.args(args.promoted.then_some("--promoted"));
-    if args.upgrade || args.earlier {
-        let source = revision::unpack(counterparts::EARLIER)?;
-        soak.arg("--first-programs").arg(revision::build(&source, &EARLIER_PROGRAMS)?);
-        soak.args(args.upgrade.then_some("--upgrade"));
+    if args.upgrade {
+        soak.arg("--upgrade-from").arg(revision::build(&["klamm-broker", programs::WORKER])?);
     }
 
     shell::run(python.args(["-m", "pytest", "--quiet", DIRECTORY]))?;

@@ -28,9 +28,6 @@ use std::time::Duration;
 /// Requests for a round within this time share one.
 const GATHER: Duration = Duration::from_millis(100);
 
-/// The status names an upgrade that takes longer.
-const UPGRADE_MAX: Duration = Duration::from_secs(60 * 60);
-
 struct Writer<'a> {
     broker: &'a dyn Host,
     store: &'a Store,
@@ -73,12 +70,6 @@ pub(super) async fn run(broker: &dyn Host, store: &Store) {
 
 async fn lead(broker: &dyn Host, store: &Store) -> Result<()> {
     let bucket = broker.bucket();
-    while !broker.wait_for_image(broker.now().plus(UPGRADE_MAX), &History::is_possible).await {
-        let cause =
-            "a broker of an earlier version is registered, so nothing is deleted: upgrade or unregister it";
-        bucket.status.report::<()>(Task::History, Err(BucketError::Unavailable(cause.to_owned())));
-    }
-
     let _open = bucket.board.open();
     let mut writer = Writer::begin(broker, store).await?;
     let mut taker = Taker::new(broker, store);

@@ -30,8 +30,7 @@ pub(super) async fn run(broker: &dyn Host, store: &Store) {
         }
 
         // In a bucket without entries this object means the backup of an earlier version.
-        let may_write =
-            broker.bucket().board.last_entry().is_some() || !History::is_possible(&broker.image());
+        let may_write = broker.bucket().board.last_entry().is_some();
         let is_active =
             broker.bucket().limits.has_backup && broker.controller().leadership().active && may_write;
         if !is_active {

@@ -233,8 +233,7 @@ pub fn report(broker: &dyn Host) -> Option<BucketReport> {
     let is_inherited = history.is_none_or(|history| history.is_inherited);
     // A bucket of an earlier version is restored without a point. A standby controller acknowledges nothing.
     let is_standby = !broker.settings().is_broker() && !broker.controller().leadership().active;
-    let is_upgrading =
-        is_inherited && points.is_none() && (history.is_some() || !History::is_possible(&image));
+    let is_upgrading = is_inherited && points.is_none() && history.is_some();
     let complete_at = match is_upgrading || is_standby {
         true => state.metadata_at.map_or(state.records_at, |at| at.min(state.records_at)),
         false => state.point_at,

@@ -58,9 +58,6 @@ struct Workers {
     /// It is not an error if no worker runs at --connect
     #[arg(long, hide = true)]
     optional_connect: bool,
-    /// For the operator: images of older versions refuse a second --connect, and ignore this variable
-    #[arg(long, env = "KLAMM_CONSOLE_SECOND_CONNECT", hide = true)]
-    second_connect: Option<String>,
 }
 
 #[derive(Args)]
@@ -86,8 +83,7 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<()> {
         name,
         connection,
     } = arguments;
-    let Workers { mut connect, mut connect_if_up, optional_connect, second_connect } = workers;
-    connect.extend(second_connect);
+    let Workers { mut connect, mut connect_if_up, optional_connect } = workers;
     if optional_connect {
         connect_if_up = [std::mem::take(&mut connect), connect_if_up].concat();
     }

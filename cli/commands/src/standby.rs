@@ -93,7 +93,7 @@ fn accepted<T>(outcome: Outcome<T>) -> anyhow::Result<T> {
     match outcome {
         Ok(value) => Ok(value),
         Err(Failure::Unsupported) => {
-            bail!("this cluster cannot be a standby: it is Apache Kafka, or an earlier Klamm")
+            bail!("this cluster cannot be a standby: it is Apache Kafka")
         }
         Err(Failure::Malformed) => bail!("the cluster's answer is malformed"),
         Err(Failure::Refused(code, message)) => bail!("{}", message.as_deref().unwrap_or(code.message())),

@@ -72,7 +72,7 @@ async fn record(
     match TraceQuery::read_response(response) {
         Ok(report) => Ok(report),
         Err(Failure::Unsupported) => {
-            bail!("it has no traces; Apache Kafka and older versions of Klamm lack them")
+            bail!("it has no traces; Apache Kafka lacks them")
         }
         Err(Failure::Malformed) => bail!("the report is malformed"),
         Err(Failure::Refused(code, message)) => {

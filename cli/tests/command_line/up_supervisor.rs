@@ -1,4 +1,4 @@
-//! The supervisor of `klamm up`: kills, requests without its token, and clusters from before it existed.
+//! The supervisor of `klamm up`: kills, and requests without its token.
 
 use super::{
     Home, unused_port,
@@ -11,7 +11,7 @@ use std::{
     net::TcpStream,
     os::unix::fs::PermissionsExt,
     path::PathBuf,
-    process::{Child, Command, Stdio},
+    process::Command,
 };
 
 fn file(home: &Home, name: &str) -> PathBuf {
@@ -79,49 +79,4 @@ fn a_copy_of_the_directory_does_not_control_the_original() {
 
     assert_eq!(home.succeed("down --data copy --delete-data", b""), "deleted copy/small\n");
     assert!(is_running(&home.pid("0")) && !home.path.join("copy").exists());
-}
-
-/// Starts the processes and writes the files as `klamm up --detach` of 84087ec0 does.
-fn start_without_supervisor(home: &Home) -> Vec<Child> {
-    for name in ["supervisor.json", "supervisor.lock", "klamm-up.lock"] {
-        fs::remove_file(file(home, name)).unwrap();
-    }
-    fs::write(file(home, "run.id"), "1 2026-01-01T00:00:00Z").unwrap();
-
-    let mut state = json(home, "klamm-up.json");
-    let mut children = Vec::new();
-    for (id, node) in state["brokers"].as_object_mut().unwrap() {
-        let mut broker = Command::new(env!("CARGO_BIN_EXE_klamm-broker"));
-        broker.arg("--config").arg(file(home, &format!("broker-{id}/broker.yaml")));
-        children
-            .push(broker.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap());
-        node["pid"] = children.last().unwrap().id().into();
-    }
-    fs::write(file(home, "klamm-up.json"), state.to_string()).unwrap();
-
-    children.push(Command::new("sleep").arg("600").spawn().unwrap());
-    let pid = children.last().unwrap().id();
-    let status = fs::read_to_string(format!("/proc/{pid}/stat")).unwrap();
-    fs::write(file(home, "sample-data.pid"), format!("{pid} {}", status.split(' ').nth(21).unwrap()))
-        .unwrap();
-    children
-}
-
-#[test]
-fn a_running_cluster_of_an_earlier_version_is_taken_over() {
-    let home = Home::start_brokers("earlier", " --no-registry", 3, unused_port().unwrap());
-    home.succeed("produce lines", b"one\n");
-    home.succeed("down", b"");
-    let mut earlier = start_without_supervisor(&home);
-    wait_for("the cluster", || home.run("cluster health", b"").status.success());
-
-    home.succeed("down --broker 1", b"");
-    assert!(earlier[1].wait().unwrap().success());
-    assert!(home.succeed("up", b"").contains("broker 1 has joined"));
-    assert_eq!(home.pid("0"), earlier[0].id().to_string());
-    assert_eq!(home.succeed("consume lines -f -n 1 --timeout 120", b""), "one\n");
-
-    let supervised = home.pid("1");
-    assert!(home.succeed("down", b"").contains("stopped"));
-    assert!(has_ended(&supervised) && earlier.iter_mut().all(|child| child.try_wait().unwrap().is_some()));
 }

@@ -1,4 +1,4 @@
-//! An upgrade from the operator and the brokers of an earlier revision, under load. The new operator restarts nothing
+//! An upgrade from the operator and the brokers of the last release, under load. The new operator restarts nothing
 //! and no client notices it. A change of `spec.version` then rolls the brokers with all records. A source and a sink
 //! Connector run on through both, and a new worker continues at their offsets.
 
@@ -18,42 +18,19 @@ const PODS: &str = "get pods,statefulsets --no-headers -o custom-columns=\
                     :metadata.uid,:status.containerStatuses[*].restartCount,:status.updateRevision";
 
 #[test]
-fn from_7ba732f() -> Result<()> {
-    check("7ba732f", "", None)
-}
-
-/// This operator also has the registry, and keeps the old value of a live setting in the brokers' files.
-#[test]
-fn from_309b13e5() -> Result<()> {
-    check("309b13e5", "registry: {}", Some(r#"{"config":{"log.retention.ms":7200000}}"#))
-}
-
-/// The first operator with roles and several volumes, so this test runs in each shape.
-#[test]
-fn from_84087ec0() -> Result<()> {
-    check("84087ec0", "registry: {}", Some(r#"{"config":{"log.retention.ms":7200000}}"#))
-}
-
-#[test]
-fn from_b3454a48() -> Result<()> {
-    check("b3454a48", "registry: {}", Some(r#"{"config":{"log.retention.ms":7200000}}"#))
-}
-
-/// `fields` are added to the Cluster's spec. The earlier operator carries out `live_change` before it is replaced.
-fn check(revision: &str, fields: &str, live_change: Option<&str>) -> Result<()> {
+fn from_the_last_release() -> Result<()> {
     scenario("earlier", async |space| {
-        let path = std::env::var(format!("KLAMM_E2E_MANIFEST_{revision}"));
+        let path = std::env::var("KLAMM_E2E_RELEASED_MANIFEST");
         let manifest = std::fs::read_to_string(path.context("run `cargo xtask e2e operator_upgrade`")?)?;
-        let outcome = upgrade(space, &manifest, fields, live_change).await;
+        let outcome = upgrade(space, &manifest).await;
         operator::install().await?; // for the other tests
         outcome
     })
 }
 
-async fn upgrade(space: &Space, manifest: &str, fields: &str, live_change: Option<&str>) -> Result<()> {
+async fn upgrade(space: &Space, manifest: &str) -> Result<()> {
     let earlier = manifest.lines().find_map(|line| Some(line.split_once("/klamm-operator:")?.1));
     let objects = include_str!("operator_upgrade.yaml").replace("${version}", earlier.context("no image")?);
-    let objects = objects.replace("# ${fields}", fields);
     // The earlier operator stops at objects of other tests that it cannot decode.
     poll::until("no other Cluster is left", async || {
         Ok(space.kubectl("get klamm -A -o name", "").await.unwrap_or_default().is_empty())
@@ -63,9 +40,7 @@ async fn upgrade(space: &Space, manifest: &str, fields: &str, live_change: Optio
     let cluster = Cluster::apply(space, &objects).await?;
     cluster.wait_in_sync().await?;
     space.kubectl("wait --for=condition=Ready --timeout=110s ktp,kus --all", "").await?;
-    if let Some(spec) = live_change {
-        change(space, "kcl/orders", spec).await?;
-    }
+    change(space, "kcl/orders", r#"{"config":{"log.retention.ms":7200000}}"#).await?;
     let connect = Connect::of(space).await?;
     wait_connectors(&connect).await?;
     space

@@ -1,4 +1,4 @@
-# Only fields that the earlier operators know.
+# Only fields that the operator of the last release knows.
 apiVersion: klamm.dev/v1alpha1
 kind: Cluster
 metadata: {name: orders}
@@ -13,7 +13,7 @@ spec:
   authorization: {enabled: true, superUsers: ["User:admin"]}
   config: {log.retention.ms: 3600000, message.max.bytes: 2000000, auto.create.topics.enable: false}
   rollout: {soak: 5s}
-  # ${fields}
+  registry: {}
   connect: {replicas: 1, config: {offset.flush.interval.ms: 1000}}
 ---
 apiVersion: klamm.dev/v1alpha1

@@ -155,7 +155,7 @@ fn seen(identity: &Identity) -> ObservedBroker {
         quorum_leader: leader.map(BrokerId),
         offline_partitions: partitions.offline,
         under_replicated_partitions: partitions.under_replicated,
-        degraded_partitions: partitions.degraded,
+        degraded_partitions: partitions.degraded.unwrap_or_default(),
         reassigning_partitions: partitions.reassigning,
         catch_up_position: identity.catch_up_position,
         lost_topics: identity.lost_topics.clone(),

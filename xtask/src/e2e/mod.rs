@@ -1,7 +1,6 @@
 //! `cargo xtask e2e`: runs the end-to-end tests on the cluster of KUBECONFIG, or on a local Kubernetes that it starts.
 
 pub mod docker;
-mod earlier;
 mod go;
 mod kind;
 mod kubectl;

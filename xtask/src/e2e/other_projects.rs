@@ -1,4 +1,4 @@
-//! Prepares the programs and images of other projects and revisions for the long tests that use them.
+//! Prepares the programs and images of other projects and of the last release for the long tests that use them.
 
 use std::path::PathBuf;
 
@@ -8,8 +8,8 @@ use super::selection::{
     ARGO_ADOPTION, ARGO_CD, BACKUP, CERT_MANAGER, DEBEZIUM, GATEWAY_API, KEDA, NATIVE_WORKERS,
     SHARED_PLATFORM, STRIMZI, UPGRADE, is_named,
 };
-use super::{earlier, go};
-use crate::{images, maven, pinned, shell};
+use super::{REGISTRY, go};
+use crate::{images, maven, pinned, revision, shell};
 
 #[derive(Default)]
 pub struct OtherProjects {
@@ -55,12 +55,21 @@ impl OtherProjects {
             others.images.push(images::kafka::archive()?);
         }
         if is_named(tests, UPGRADE) {
-            for earlier in earlier::selected(tests) {
-                let (images, manifest) = earlier.prepare()?;
-                others.images.extend(images);
-                others.sources.push((earlier.manifest_variable, manifest));
-            }
+            others.add_last_release()?;
         }
         Ok(others)
+    }
+
+    fn add_last_release(&mut self) -> Result<()> {
+        let source = revision::unpack()?;
+        let programs = revision::build(&["klamm", "klamm-broker", "klamm-operator"])?;
+        let tag = format!("0.1.0-{}", revision::LAST_RELEASE); // a version before all releases
+        self.images.extend(images::from_programs(&source, &programs, REGISTRY, &tag)?);
+
+        let manifest = source.with_file_name("install.yaml");
+        let text = std::fs::read_to_string(source.join("manifests/install.yaml"))?;
+        std::fs::write(&manifest, text.replace("/klamm-operator:0.1.0", &format!("/klamm-operator:{tag}")))?;
+        self.sources.push(("KLAMM_E2E_RELEASED_MANIFEST", manifest));
+        Ok(())
     }
 }

@@ -829,7 +829,7 @@ pub const SUITES: &[Suite] = &[
     },
     Suite {
         name: "kubernetes-upgrades",
-        about: "Upgrades from earlier commits, and the adoption of Strimzi's clusters",
+        about: "Upgrades from the last release, and the adoption of Strimzi's clusters",
         seconds: 2400,
         commands: &[
             "KUBECONFIG= cargo xtask e2e --release measured_upgrade operator_upgrade strimzi_adoption",
@@ -853,7 +853,7 @@ pub const SUITES: &[Suite] = &[
         commands: &["KUBECONFIG= cargo xtask e2e --shape production applying_twice autoscaling \
                      backup_in_a_bucket balancing::logs broker_of_a_cluster brokers_on_different_nodes \
                      connector_life_cycle console deletion drain_of_two_brokers kept_volumes lost_authority \
-                     lost_quorum operator_killed operator_upgrade::from_84087ec0 own_authority pods_are_restricted \
+                     lost_quorum operator_killed operator_upgrade own_authority pods_are_restricted \
                      pools::a_pool quickstart recreated_cluster refused_fields restored_namespace \
                      rollouts::interrupted rotation scaling_and_rolling schema_registry schemas_are_registered \
                      security_switched_on settings_without_restart stock_clients tenants three_brokers \

@@ -1,4 +1,4 @@
-//! The generated references keep the names of the last release. A changed default or metric needs a reason.
+//! The generated references keep the names and defaults of the last release, unless the changelog names them.
 
 use std::collections::BTreeMap;
 
@@ -17,26 +17,6 @@ const PAGES: [&str; 8] = [
     "settings",
 ];
 
-struct Change {
-    name: &'static str,
-    /// The new value. A further change needs a new reason.
-    to: &'static str,
-    reason: &'static str,
-}
-
-const CHANGES: &[Change] = &[
-    Change {
-        name: "settings: Brokers: broker.session.timeout.ms",
-        to: "`9000`",
-        reason: "It is Kafka's default. With 600 ms, a short pause of a host fenced its broker.",
-    },
-    Change {
-        name: "metrics: klamm_disks_demoted",
-        to: "gauge: Log directories that are demoted, including their probation",
-        reason: "It still counts demoted directories, but their replicas now rejoin the ISRs during the probation.",
-    },
-];
-
 /// Each name with its default, or with the type and description of its metric. Other values are empty.
 type Names = BTreeMap<String, String>;
 
@@ -53,26 +33,28 @@ pub fn check() -> Result<Vec<String>> {
         released.extend(found);
         present.extend(names(page, &std::fs::read_to_string(shell::root().join(&file)).context(file)?));
     }
-    Ok(compare(&released, &present, CHANGES))
+    Ok(compare(&released, &present, &std::fs::read_to_string(shell::root().join("CHANGELOG.md"))?))
 }
 
-fn compare(released: &Names, present: &Names, changes: &[Change]) -> Vec<String> {
+fn compare(released: &Names, present: &Names, changelog: &str) -> Vec<String> {
+    // The words within backticks, so that `klamm up --secure` names the option, and `a.b=1` the setting.
+    let quoted = changelog.split('`').skip(1).step_by(2);
+    let words: Vec<_> = quoted.flat_map(|text| text.split([' ', '\n', '=', ':']).chain([text])).collect();
+
     let mut complaints = Vec::new();
     for (name, before) in released {
-        let Some(now) = present.get(name) else {
-            complaints.push(format!("{name} was released, and is gone"));
-            continue;
+        let change = match present.get(name) {
+            None => "is gone".to_owned(),
+            Some(now) if now != before => format!("has changed from {before:?} to {now:?}"),
+            Some(_) => continue,
         };
-        let has_reason =
-            changes.iter().any(|one| one.name == name && one.to == now && !one.reason.is_empty());
-        if now != before && !has_reason {
-            complaints
-                .push(format!("{name} has changed from {before:?} to {now:?}: give a reason in {}", file!()));
+
+        // The labels of a metric go with it.
+        let own = name.rsplit(": ").next().and_then(|own| own.split('{').next());
+        if !own.is_some_and(|own| words.contains(&own)) {
+            complaints.push(format!("{name} {change}: name it in CHANGELOG.md, with the upgrade step"));
         }
     }
-
-    let stale = changes.iter().filter(|one| released.get(one.name) == present.get(one.name));
-    complaints.extend(stale.map(|one| format!("{} has not changed: remove it from {}", one.name, file!())));
     complaints
 }
 
@@ -166,30 +148,31 @@ mod tests {
 | `Down` | Prose |
 ";
 
-    fn complaints(from: &str, to: &str, changes: &[Change]) -> Vec<String> {
-        compare(&names("page", PAGE), &names("page", &PAGE.replace(from, to)), changes)
+    fn complaints(from: &str, to: &str, changelog: &str) -> Vec<String> {
+        compare(&names("page", PAGE), &names("page", &PAGE.replace(from, to)), changelog)
     }
 
     #[test]
     fn a_name_must_stay() {
         for name in ["-b,", "--bucket", "PLACE", "size", "lag", "group", "pools", "Down"] {
-            assert!(complaints(name, "other,", &[])[0].ends_with("is gone"), "{name}");
+            assert!(complaints(name, "other,", "")[0].contains("is gone"), "{name}");
         }
         for free in ["Prose", "URL|DIR"] {
-            assert!(complaints(free, "other", &[]).is_empty(), "{free}");
+            assert!(complaints(free, "other", "").is_empty(), "{free}");
         }
     }
 
     #[test]
-    fn a_changed_default_or_metric_needs_its_own_reason() {
+    fn a_default_or_metric_must_stay() {
         for value in ["lake", "1", "gauge", "Records", "three"] {
-            assert!(complaints(value, "2", &[])[0].contains("give a reason"), "{value}");
+            assert!(complaints(value, "2", "")[0].contains("has changed"), "{value}");
         }
+    }
 
-        let changes = [Change { name: "page: A: size", to: "`2`", reason: "It is faster." }];
-        assert!(complaints("1", "2", &changes).is_empty());
-        assert!(complaints("1", "3", &changes)[0].contains("give a reason"));
-        assert!(complaints("1", "1", &changes)[0].contains("has not changed"));
-        assert!(complaints("size", "other", &changes)[0].ends_with("is gone"));
+    #[test]
+    fn the_changelog_permits_a_change_of_the_names_that_it_has() {
+        assert!(complaints("1", "2", "Set `size=1`.").is_empty());
+        assert!(complaints("lag", "other", "`lag` is gone.").is_empty());
+        assert_eq!(complaints("size", "other", "The size is gone, and so is `max.size`.").len(), 1);
     }
 }

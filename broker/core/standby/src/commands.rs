@@ -224,7 +224,6 @@ impl Supervisor {
                 Self { barriers_begun: self.barriers_begun, ..Self::new(self.epoch, self.selection.clone()) };
         }
 
-        // An earlier version never reports, and would go on taking records.
         let uninformed =
             image.brokers().filter(|one| !one.fenced && !self.informed_brokers.contains(&one.id));
         let waits_for = uninformed.map(|one| format!("broker {} does not refuse producers yet", one.id));

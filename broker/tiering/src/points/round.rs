@@ -3,10 +3,7 @@
 use super::STEP_MAX;
 use crate::{Host, confirmed_image};
 use klamm_archive::{Answer, Entry, Order, Rank, ReportRequest, Sample, Series, Uploads};
-use klamm_metadata::{
-    Image,
-    decide::{History, TRANSACTION_STATE},
-};
+use klamm_metadata::{Image, decide::TRANSACTION_STATE};
 use klamm_settings::Values;
 use klamm_types::{BrokerId, LeaderEpoch, Mono, Str, Wall};
 use std::collections::{BTreeMap, BTreeSet};
@@ -145,8 +142,7 @@ impl<'a> Round<'a> {
         let before = broker.image();
 
         // A bucket of a version without points is restored as it is, which is better than a point without old marks.
-        let needs_all =
-            !History::allows_late_partitions(&before) || last.is_inherited && last.point.is_none();
+        let needs_all = last.is_inherited && last.point.is_none();
         let mut members =
             Members { broker, round: broker.world().random_u64(), nodes: leaders(&before), needs_all };
         if members.nodes.is_empty() {

@@ -21,18 +21,14 @@ pub async fn complete_backup(broker: &dyn Host) {
 
     let deadline = broker.now().plus(STOP_MAX);
     let is_last = broker.image().brokers().all(|one| one.id == broker.id() || !one.is_active());
-    if is_last && !can_take_point(broker) {
+    if is_last && !has_controller(broker) {
         close(broker).await; // for a partial restore
     }
 
     let began = bucket.status.begin_stop();
     bucket.requests.flush();
     while bucket.status.lacks_last_point() && broker.now() < deadline && !bucket.status.is_unclaimed() {
-        let has_waited = broker.now().since(began) >= STEP_MAX;
-
-        // The controller needs time to write that the last point has failed, or a restore would not ask for consent.
-        let is_futile = !can_take_point(broker) && (has_waited || !can_note_failure(broker));
-        if is_futile && bucket.status.records_at() >= Some(began) {
+        if !has_controller(broker) && bucket.status.records_at() >= Some(began) {
             break;
         }
         broker.world().sleep(CHECK).await;
@@ -65,20 +61,7 @@ pub(super) async fn close(broker: &dyn Host) {
     }
 }
 
-fn can_take_point(broker: &dyn Host) -> bool {
-    let image = broker.image();
-    let has_leaders =
-        image.topics().flat_map(|topic| &topic.partitions).all(|partition| partition.has_leader());
-    (has_leaders || History::allows_late_partitions(&image)) && can_write_entry(broker)
-}
-
-/// Controllers that have outlived all brokers have nothing to note.
-fn can_note_failure(broker: &dyn Host) -> bool {
-    let image = broker.image();
-    let active = image.brokers().filter(|one| one.is_active()).count();
-    active > 0 && can_write_entry(broker)
-}
-
-fn can_write_entry(broker: &dyn Host) -> bool {
-    History::is_possible(&broker.image()) && broker.controller().leadership().leader.is_some()
+/// Only the active controller takes a restore point.
+fn has_controller(broker: &dyn Host) -> bool {
+    broker.controller().leadership().leader.is_some()
 }

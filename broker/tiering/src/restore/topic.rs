@@ -131,7 +131,7 @@ impl TopicRestore {
         if let Some(id) = broker_without_undelete(&image).filter(|_| has_offsets) {
             has_offsets = false;
             warnings.push(format!(
-                "broker {id} has an earlier version or no bucket, and cannot restore group offsets"
+                "broker {id} runs Apache Kafka or has no bucket, and cannot restore group offsets"
             ));
         }
 

@@ -73,7 +73,7 @@ async fn ask<R: PrivateRequest<Response = Vec<(Str, Wall)>>>(
     match connection.cluster()?.call(None, request).await? {
         Ok(holds) => Ok(holds.into_iter().map(|(name, time)| (name.to_string(), iso(time))).collect()),
         Err(Failure::Unsupported) => {
-            bail!("this cluster has no holds: it is Apache Kafka, or an earlier Klamm")
+            bail!("this cluster has no holds: it is Apache Kafka")
         }
         Err(Failure::Malformed) => bail!("the cluster's answer is malformed"),
         Err(Failure::Refused(code, message)) => bail!("{}", message.as_deref().unwrap_or(code.message())),

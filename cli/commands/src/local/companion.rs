@@ -1,9 +1,9 @@
 //! Further processes of `klamm` that belong to a local cluster, such as its Connect worker.
 //!
-//! Each has the files `NAME.pid` and `NAME.log` in the cluster's folder. The state file does not list them, because
-//! older versions refuse unknown fields in it. A stop removes `NAME.pid`, so one without a process marks a crash.
+//! Each has the files `NAME.pid` and `NAME.log` in the cluster's folder. A stop removes `NAME.pid`, so one without a
+//! process marks a crash.
 
-use super::{earlier::start_time, supervisor};
+use super::{orphans::start_time, supervisor};
 use anyhow::Context;
 use std::{
     ffi::OsStr,

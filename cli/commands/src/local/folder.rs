@@ -1,7 +1,7 @@
 //! The folder of a cluster: ids, ports and processes of its brokers, which a later start must reuse.
 
 use super::{
-    earlier,
+    orphans,
     ports::free_port,
     processes::broker_name,
     supervisor::{
@@ -214,7 +214,7 @@ impl Folder {
         let children = supervisor::processes(&self.path);
         let pid_of = |id: i32, node: &Node| match children.get(&broker_name(id)) {
             Some(child) if child.exit_status.is_none() => Some(child.pid),
-            _ => node.pid.filter(|pid| earlier::is_broker(*pid, &self.home(BrokerId(id)))),
+            _ => node.pid.filter(|pid| orphans::is_broker(*pid, &self.home(BrokerId(id)))),
         };
         self.state.brokers.iter().filter_map(|(id, node)| Some((*id, pid_of(*id, node)?))).collect()
     }

@@ -1,6 +1,6 @@
 //! The right to start and stop the processes of a cluster, and to write into its folder.
 
-use super::{earlier, folder::STATE_FILE};
+use super::folder::STATE_FILE;
 use crate::output;
 use anyhow::Context;
 use klamm_world::real::platform::file_identity;
@@ -18,7 +18,7 @@ const SILENT_TRIES: u32 = 20;
 /// A lock of the kernel on a file. It ends with its process, so it is never stale.
 pub struct Lock {
     folder: PathBuf,
-    files: Vec<File>,
+    file: Option<File>,
     /// The folders that were created for the lock, the deepest first.
     created: Vec<PathBuf>,
 }
@@ -49,7 +49,8 @@ impl Lock {
     /// Returns `None` if another process has the lock, or has deleted the folder.
     pub fn try_acquire(path: &Path) -> anyhow::Result<Option<Self>> {
         match lock_folder(path) {
-            Ok(files) => Ok(files.map(|files| Self { folder: path.to_owned(), files, created: Vec::new() })),
+            Ok(None) => Ok(None),
+            Ok(file) => Ok(Some(Self { folder: path.to_owned(), file, created: Vec::new() })),
             Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
             Err(error) => Err(error).with_context(|| format!("cannot lock {}", path.display())),
         }
@@ -77,21 +78,18 @@ impl Lock {
     }
 }
 
-fn lock_folder(folder: &Path) -> io::Result<Option<Vec<File>>> {
+fn lock_folder(folder: &Path) -> io::Result<Option<File>> {
     let path = folder.join(LOCK_FILE);
-    let mut files = vec![File::options().write(true).create(true).truncate(false).open(&path)?];
-    files.extend(earlier::lock_target(folder));
-    for file in &files {
-        match file.try_lock() {
-            Ok(()) => {}
-            Err(TryLockError::WouldBlock) => return Ok(None),
-            Err(TryLockError::Error(error)) => return Err(error),
-        }
+    let file = File::options().write(true).create(true).truncate(false).open(&path)?;
+    match file.try_lock() {
+        Ok(()) => {}
+        Err(TryLockError::WouldBlock) => return Ok(None),
+        Err(TryLockError::Error(error)) => return Err(error),
     }
 
     // Since the opening, the file may have been deleted and created again.
-    let is_current = file_identity(&files[0])? == file_identity(&File::open(path)?)?;
-    Ok(is_current.then_some(files))
+    let is_current = file_identity(&file)? == file_identity(&File::open(path)?)?;
+    Ok(is_current.then_some(file))
 }
 
 impl Drop for Lock {
@@ -99,7 +97,7 @@ impl Drop for Lock {
         if !self.folder.join(STATE_FILE).exists() {
             let _ = fs::remove_file(self.folder.join(LOCK_FILE));
         }
-        self.files.clear();
+        self.file.take();
 
         for folder in &self.created {
             let _ = fs::remove_dir(folder); // fails if it has files

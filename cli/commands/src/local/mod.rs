@@ -2,10 +2,10 @@
 
 mod catalog;
 mod companion;
-mod earlier;
 mod folder;
 mod foreign;
 mod lock;
+mod orphans;
 pub mod ports;
 mod processes;
 mod supervisor;

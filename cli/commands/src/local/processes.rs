@@ -1,7 +1,7 @@
 //! Starts and stops the processes of a cluster. The caller has its lock.
 
 use super::{
-    Companion, Folder, earlier, pause,
+    Companion, Folder, pause,
     supervisor::{
         self,
         protocol::{self, Process, Request, STOP_MAX},
@@ -32,7 +32,6 @@ pub fn stop_cluster(folder: &mut Folder) -> anyhow::Result<bool> {
     let had_companions = stop_companions(folder, None)?; // they need the brokers to save their progress
     let had_brokers = stop_brokers(folder, None)?;
 
-    earlier::dismiss_foreground(&folder.path);
     let exited = protocol::send(&folder.path, &Request::Exit);
     // From another network namespace, only the signals arrive. An idle supervisor then exits by itself.
     if had_companions || had_brokers { Ok(true) } else { exited.map(|_| false) }
@@ -41,10 +40,7 @@ pub fn stop_cluster(folder: &mut Folder) -> anyhow::Result<bool> {
 /// Waits for the brokers of a killed supervisor. They are shutting down, and must not pass for a running cluster.
 pub fn stop_orphans(path: &Path) -> anyhow::Result<()> {
     let Some(folder) = Folder::read(path)?.filter(|folder| !folder.has_supervisor()) else { return Ok(()) };
-    let orphans = || {
-        let chosen = folder.running().into_iter().filter(|(_, pid)| earlier::ends_without_supervisor(*pid));
-        chosen.map(|(id, pid)| (broker_name(id), pid)).collect()
-    };
+    let orphans = || folder.running().into_iter().map(|(id, pid)| (broker_name(id), pid)).collect();
 
     stop(path, orphans).map(drop)
 }

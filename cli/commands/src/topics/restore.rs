@@ -138,8 +138,7 @@ pub async fn finish(
 
 pub async fn list_deleted(cluster: &Cluster, format: Format) -> anyhow::Result<()> {
     let all = cluster.topic_restores().await?;
-    let all =
-        all.context("this cluster does not list deleted topics: it is Apache Kafka, or an earlier Klamm")?;
+    let all = all.context("this cluster does not list deleted topics: it is Apache Kafka")?;
     ensure!(all.has_backup, "this cluster has no backup, so it keeps no deleted topics; give it a bucket");
 
     let mut rows = Vec::new();

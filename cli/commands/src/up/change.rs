@@ -5,10 +5,7 @@ use super::{
     ready::Style, record::Record, registry::Registry, retention, rollout, sample, schemas, settings::Access,
     topics, unfinished, wanted::Wanted,
 };
-use crate::{
-    local::{Folder, down_command, stop_companions},
-    output,
-};
+use crate::local::{Folder, down_command, stop_companions};
 use anyhow::{Context, ensure};
 
 const REFUSED: &str = "nothing was applied";
@@ -16,9 +13,12 @@ const REFUSED: &str = "nothing was applied";
 /// The caller has the lock of the folder.
 pub async fn run(arguments: &Arguments, file: Option<Manifest>, mut folder: Folder) -> anyhow::Result<()> {
     folder.path = klamm_world::real::platform::canonical(&folder.path)?;
-    let Some(record) = Record::read(&folder.path)? else {
-        return revive_only(arguments, folder).await;
-    };
+    let record = Record::read(&folder.path)?.with_context(|| {
+        let down = down_command(&arguments.data.path);
+        format!(
+            "the cluster is already running, but the record of its options is missing; stop it with `{down}`"
+        )
+    })?;
     let mut deployment = prepare(arguments, file, folder, record).context(REFUSED)?;
 
     if !deployment.record.applied.unfinished.is_empty() {
@@ -56,18 +56,6 @@ async fn apply(deployment: &mut Deployment) -> anyhow::Result<()> {
         rollout::run(deployment).await?;
     }
     deployment.apply_resources().await
-}
-
-/// Older versions kept no record of their options and file, so any change could undo one of them.
-async fn revive_only(arguments: &Arguments, mut folder: Folder) -> anyhow::Result<()> {
-    let limit = format!(
-        "the cluster is already running, and an older version has started it; it takes a changed file or options \
-         after `{}`",
-        down_command(&arguments.data.path)
-    );
-    ensure!(!folder.stopped().is_empty(), limit);
-    output::progress(limit);
-    brokers::revive(&mut folder, arguments.output).await
 }
 
 /// Makes the checks that need no broker.

@@ -1,6 +1,6 @@
 //! Gives groups the settings of their ConsumerGroups, as the operator does.
 
-use super::{manifest::Manifest, wording::set_configs};
+use super::manifest::Manifest;
 use crate::output;
 use anyhow::{Context, ensure};
 use klamm_plan::{
@@ -62,7 +62,7 @@ async fn configure(
     let needed = changes(wanted, set_before, &client.group_settings(&group).await?);
 
     if !needed.is_empty() {
-        set_configs(client, &ConfigResource::Group(group), &needed).await?;
+        client.alter_configs(&ConfigResource::Group(group), &needed).await?;
         output::progress(output::escape(&format!("settings of group {id} changed")));
     }
     Ok(())

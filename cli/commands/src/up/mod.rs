@@ -38,7 +38,6 @@ mod topics;
 mod unfinished;
 mod wanted;
 mod watch;
-mod wording;
 mod workers;
 
 pub use workers::{WorkerAddress, workers_of};
@@ -179,16 +178,11 @@ fn default_folder(data: &Path) -> anyhow::Result<PathBuf> {
     let incomplete = running.iter().find(|folder| folder.is_temporary() || !folder.stopped().is_empty());
     match incomplete
         .or_else(|| running.iter().find(|folder| ports::is_own(folder, BrokerId(0), DEFAULT_PORT)))
-        .or_else(|| running.iter().find(|folder| has_lost_companion(folder)))
+        .or_else(|| running.iter().find(|folder| !Companion::ended(&folder.path).is_empty()))
     {
         Some(folder) => Ok(folder.path.clone()),
         None => Ok(data.join(Manifest::quickstart()?.name())),
     }
-}
-
-/// Without a record, the options of the process are not known.
-fn has_lost_companion(folder: &Folder) -> bool {
-    !Companion::ended(&folder.path).is_empty() && matches!(record::Record::read(&folder.path), Ok(Some(_)))
 }
 
 /// People who come from another image expect its variables to work. Their values may be secrets.

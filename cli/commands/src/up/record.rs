@@ -1,6 +1,4 @@
 //! What `klamm up` has set in a cluster. A later call needs it to tell that from what people have set.
-//!
-//! It has a file of its own, because older versions refuse unknown fields in the state file.
 
 use super::{connect, groups, options::Options};
 use crate::local::replace_secret;

@@ -13,7 +13,6 @@ use super::{
     brokers,
     deployment::Deployment,
     settings::QUORUM_SERVERS,
-    wording::set_configs,
 };
 use crate::{
     local::{Folder, stop_brokers},
@@ -84,7 +83,9 @@ pub async fn run(deployment: &mut Deployment) -> anyhow::Result<()> {
     if !plan.set.is_empty() {
         let names = Vec::from_iter(plan.set.keys().cloned()).join(", ");
         let changes = plan.set.iter().map(|(key, value)| (key.clone(), Some(value.clone()))).collect();
-        set_configs(&deployment.client()?, &ConfigResource::AllBrokers, &changes)
+        deployment
+            .client()?
+            .alter_configs(&ConfigResource::AllBrokers, &changes)
             .await
             .with_context(|| format!("cannot set {names}"))?;
         deployment.record.applied.dynamic.extend(plan.set);
@@ -114,7 +115,7 @@ pub async fn run(deployment: &mut Deployment) -> anyhow::Result<()> {
 
     if !plan.unset.is_empty() {
         let changes = plan.unset.iter().map(|key| (key.clone(), None)).collect();
-        set_configs(&deployment.client()?, &ConfigResource::AllBrokers, &changes).await?;
+        deployment.client()?.alter_configs(&ConfigResource::AllBrokers, &changes).await?;
         deployment.record.applied.dynamic.retain(|key, _| !plan.unset.contains(key));
         deployment.save()?;
     }

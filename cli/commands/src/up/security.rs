@@ -30,8 +30,6 @@ pub const ADMIN: &str = "admin";
 const ADMIN_PASSWORD_FILE: &str = "admin.password";
 const BROKER_PASSWORD_FILE: &str = "broker.password";
 const WORKER_TOKEN_FILE: &str = "connect.token";
-/// Marks a cluster whose workers authenticate by default. Older ones may have clients without credentials.
-const WORKER_MARKER_FILE: &str = "connect.secured";
 const WORKER_AUTHENTICATION: &str = "klamm.rest.authentication";
 
 /// The interval between two logins at a broker that does not know the admin yet.
@@ -56,11 +54,10 @@ pub struct Security {
 impl Security {
     /// Reads the files in `folder`, or creates them.
     pub fn open(folder: &Path, options: &Options) -> anyhow::Result<Self> {
-        if !Self::is_in(folder) {
-            write_secret(&folder.join(WORKER_MARKER_FILE), "")?;
-            if let Err(error) = make_directory_private(folder) {
-                output::progress(format_args!("warning: other users may read {}: {error}", folder.display()));
-            }
+        if !Self::is_in(folder)
+            && let Err(error) = make_directory_private(folder)
+        {
+            output::progress(format_args!("warning: other users may read {}: {error}", folder.display()));
         }
 
         let hosts = options.addresses.hosts();
@@ -140,17 +137,13 @@ impl Security {
     ) -> anyhow::Result<()> {
         if !is_native {
             settings.remove(WORKER_AUTHENTICATION);
-        } else if folder.join(WORKER_MARKER_FILE).try_exists()? {
-            settings.entry(WORKER_AUTHENTICATION.to_owned()).or_insert_with(|| "kafka".to_owned());
+            return Ok(());
         }
 
-        if settings.contains_key(WORKER_AUTHENTICATION) {
-            Self::worker_token(folder)?;
-            settings.insert(
-                "klamm.rest.token.file".to_owned(),
-                folder.join(WORKER_TOKEN_FILE).display().to_string(),
-            );
-        }
+        Self::worker_token(folder)?;
+        settings.entry(WORKER_AUTHENTICATION.to_owned()).or_insert_with(|| "kafka".to_owned());
+        settings
+            .insert("klamm.rest.token.file".to_owned(), folder.join(WORKER_TOKEN_FILE).display().to_string());
         Ok(())
     }
 

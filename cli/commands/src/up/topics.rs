@@ -1,6 +1,5 @@
 //! Creates and changes topics as their resources say. The operator's plan decides the steps.
 
-use super::wording::{reword, set_configs};
 use crate::{backup::iso, output, topics::restore};
 use anyhow::{Context, anyhow, bail};
 use jiff::Timestamp;
@@ -128,11 +127,7 @@ async fn observe_topic(
     brokers: usize,
 ) -> anyhow::Result<ObservedTopic> {
     // A single broker has no reassignments.
-    let mut running = BTreeMap::new();
-    if brokers > 1 {
-        let what = format!("list the reassignments of topic {}", topic.name);
-        running = client.reassignments().await.map_err(|error| reword(error, "list reassignments", what))?;
-    }
+    let mut running = if brokers > 1 { client.reassignments().await? } else { BTreeMap::new() };
 
     let mut partitions = BTreeMap::new();
     for partition in topic.partitions {
@@ -191,16 +186,13 @@ async fn execute(client: &Cluster, name: &Str, step: Step) -> anyhow::Result<()>
         Step::Reassign { targets } => {
             let targets =
                 targets.into_iter().map(|(index, target)| ((name.clone(), index), Some(target))).collect();
-            client
-                .reassign(&targets)
-                .await
-                .map_err(|error| reword(error, "reassign", format!("reassign topic {name}")))?;
+            client.reassign(&targets).await.with_context(|| format!("topic {name}"))?;
             output::progress(format_args!("moving replicas of topic {name}"));
         }
         Step::Configure { set, reset } => {
             let set = set.into_iter().map(|(key, value)| (key, Some(value)));
             let changes = set.chain(reset.into_iter().map(|key| (key, None))).collect();
-            set_configs(client, &ConfigResource::Topic(name.clone()), &changes).await?;
+            client.alter_configs(&ConfigResource::Topic(name.clone()), &changes).await?;
             output::progress(format_args!("settings of topic {name} changed"));
         }
         Step::Own | Step::Disown | Step::RemoveFinalizer | Step::RecordSettings => {

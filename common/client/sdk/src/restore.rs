@@ -30,7 +30,6 @@ impl Cluster {
     /// Returns once the topic exists. [`Cluster::topic_restores`] tells when its groups have their offsets.
     pub fn restore_topic<'a>(&'a self, restore: &'a RestoreRequest) -> BoxFuture<'a, Result<RestoreOutcome>> {
         Box::pin(async move {
-            // The defaults are left out, because earlier versions know only the name and the time.
             let request = RestoreTopic {
                 name: restore.new_name.as_ref().unwrap_or(&restore.topic).clone(),
                 former: Some(restore.topic.clone()),
@@ -46,13 +45,12 @@ impl Cluster {
             let what = format!("restore {}", restore.topic);
             let outcome = if_supported(self.call(None, &request).await?, &what)?;
 
-            let text =
-                "this cluster cannot restore topics in this way: it is Apache Kafka, or an earlier Klamm";
+            let text = "this cluster cannot restore topics in this way: it is Apache Kafka";
             outcome.ok_or_else(|| refused(what, ErrorCode::InvalidConfig, Some(text)))
         })
     }
 
-    /// Lists the deleted and the restored topics. `None` for Apache Kafka and earlier versions of Klamm.
+    /// Lists the deleted and the restored topics. `None` for Apache Kafka.
     pub fn topic_restores(&self) -> BoxFuture<'_, Result<Option<TopicRestores>>> {
         Box::pin(async move { Ok(self.call(None, &ListRestores).await?.ok()) })
     }

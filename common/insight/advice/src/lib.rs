@@ -40,4 +40,4 @@ pub const BENCH_CLIENT_ID: &str = "klamm-bench";
 pub const DENIED: &str = "the user lacks the permission";
 
 /// The reason for a rule that needs more than Kafka's protocol shows.
-pub const NO_EVIDENCE: &str = "Apache Kafka and older versions of Klamm do not report the evidence";
+pub const NO_EVIDENCE: &str = "Apache Kafka does not report the evidence";

@@ -61,7 +61,7 @@ pub type Outcome<T> = Result<T, Failure>;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Failure {
-    /// The peer does not know the request: it is Apache Kafka or an earlier Klamm, or has the feature switched off.
+    /// The peer does not know the request: it is Apache Kafka or the last release, or has the feature switched off.
     Unsupported,
     Malformed,
     Refused(ErrorCode, Option<Str>),
@@ -83,9 +83,7 @@ impl Failure {
     #[must_use]
     pub fn into_parts(self) -> (ErrorCode, Option<Str>) {
         match self {
-            Self::Unsupported => {
-                (ErrorCode::InvalidRequest, Some("the broker is Apache Kafka, or an earlier Klamm".into()))
-            }
+            Self::Unsupported => (ErrorCode::InvalidRequest, Some("the broker is Apache Kafka".into())),
             Self::Malformed => (ErrorCode::UnknownServerError, Some("the message is malformed".into())),
             Self::Refused(code, message) => (code, message),
         }

@@ -33,7 +33,7 @@ pub async fn page(visit: Visit) -> Answer {
             "A deleted topic can be restored until the history of the backup has passed."
         }
         Some(_) => "The cluster has no backup. Give it a bucket to keep deleted topics.",
-        None => "Apache Kafka and earlier versions of Klamm do not list deleted topics.",
+        None => "Apache Kafka does not list deleted topics.",
     };
     let all = all.unwrap_or_default();
     let listing = Listing::new(&visit, all.deleted, |topic| topic.name.clone());

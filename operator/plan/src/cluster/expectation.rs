@@ -1,7 +1,7 @@
 //! The expected duration, the sign of progress and the remedy of each [`Wait`]. `deadline.rs` applies them.
 
 use super::{
-    Blocker, Observed, ObservedBroker, ValidatedCluster, Wait, admission, balance,
+    Blocker, Observed, ValidatedCluster, Wait, admission, balance,
     deadline::Activity::{self, Nodes, Reassignment, Rollout},
     lost_quorum::NO_LEADER_REMEDY,
     problem::{age_millis, answers},
@@ -46,7 +46,7 @@ impl Sign {
     fn of_nodes(cluster: &ValidatedCluster, observed: &Observed) -> Self {
         let stage = |id: BrokerId| {
             let node = observed.broker(id)?;
-            Some((node.cluster_id.is_some(), node.recovery, node.serving, copied(node)))
+            Some((node.cluster_id.is_some(), node.recovery, node.serving, node.catch_up_position))
         };
 
         let unready = cluster.brokers().map(|(_, id)| id).filter(|id| !is_ready(observed, *id));
@@ -59,7 +59,12 @@ impl Sign {
             observed.controller().map(|one| (one.reassigning_partitions, one.under_replicated_partitions));
         let planned = balance::previous(observed).map(|status| status.partitions);
 
-        Self::of((Vec::from_iter(answers(observed).map(copied)), running, planned, &observed.growing_topics))
+        Self::of((
+            Vec::from_iter(answers(observed).map(|node| node.catch_up_position)),
+            running,
+            planned,
+            &observed.growing_topics,
+        ))
     }
 
     fn of_voters(observed: &Observed) -> Self {
@@ -74,12 +79,6 @@ impl Sign {
             starts.map(|start| age_millis(observed, start).min(cluster.soak_millis) / 60_000),
         ))
     }
-}
-
-/// Older brokers do not report how far they have caught up. Any write to their disks counts instead.
-fn copied(node: &ObservedBroker) -> u64 {
-    let free_bytes = || node.disks.iter().filter_map(|disk| disk.free_bytes).fold(0, u64::wrapping_add);
-    node.catch_up_position.unwrap_or_else(free_bytes)
 }
 
 impl Wait {

@@ -14,7 +14,7 @@ pub(super) fn add<'a>(
     let mut reports: Vec<_> = observed.brokers.keys().filter_map(report).cloned().collect();
     add_memory_remedy(&mut reports, observed);
 
-    // Older versions have no health checks.
+    // No node has run its checks yet.
     if reports.is_empty() && conditions.previous(HEALTHY).is_none() {
         return conditions;
     }

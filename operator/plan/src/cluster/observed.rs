@@ -400,28 +400,28 @@ pub struct ObservedBroker {
     pub offline_partitions: u64,
     /// Number of partitions with fewer in-sync replicas than replicas.
     pub under_replicated_partitions: u64,
-    /// The same without those that lack only replicas which a move adds. `None` for older versions.
-    pub degraded_partitions: Option<u64>,
+    /// The same without those that lack only replicas which a move adds.
+    pub degraded_partitions: u64,
     pub reassigning_partitions: u64,
-    /// Changes while this broker's replicas outside of the ISR catch up. `None` for older versions.
+    /// Changes while this broker's replicas outside of the ISR catch up. `None` until the node has started.
     pub catch_up_position: Option<u64>,
     /// Some topics with a partition that only an unclean election can give a leader.
     pub lost_topics: Vec<String>,
-    /// True for the active controller, also before it serves. False for older versions.
+    /// True for the active controller, also before it serves.
     pub is_active_controller: bool,
     /// True if the node has started with other data than the backup that its settings name.
     pub is_restore_ignored: bool,
-    /// `None` until the metadata log is open, and for older versions.
+    /// `None` until the metadata log is open.
     pub metadata: Option<ObservedMetadata>,
-    /// `None` until the broker serves clients, and for older versions.
+    /// `None` until the broker serves clients.
     pub producers: Option<ObservedProducers>,
-    /// The p99 of produce requests in five of the last ten seconds. `None` with few requests, and for older versions.
+    /// The p99 of produce requests in five of the last ten seconds. `None` with few requests.
     pub produce_p99_micros: Option<u32>,
     /// Disks of the log directories. Empty if the broker does not report them.
     pub disks: Vec<ObservedDisk>,
-    /// `None` until the broker serves clients, and for older versions.
+    /// `None` until the broker serves clients.
     pub damage: Option<ObservedDamage>,
-    /// `None` until the node has run its health checks, and for older versions.
+    /// `None` until the node has run its health checks.
     pub health: Option<HealthReport>,
     /// `None` without a bucket and a restore.
     pub bucket: Option<ObservedBucket>,
@@ -441,7 +441,7 @@ pub struct ObservedMetadata {
     pub has_handed_over: bool,
     /// True if the broker supports higher feature levels than the finalized ones.
     pub has_newer_features: bool,
-    /// The sum of the feature levels that the broker gives a new cluster. 0 for older versions.
+    /// The sum of the feature levels that the broker gives a new cluster.
     pub feature_levels: u32,
 }
 

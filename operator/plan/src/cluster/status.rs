@@ -348,11 +348,7 @@ fn degraded(valid: Option<&ValidatedCluster>, observed: &Observed) -> ConditionS
     if let Some((reason, message)) = valid.and_then(|valid| disks::full(valid, observed)) {
         return ConditionState::yes(reason, with_pods(message, pods()));
     }
-    // Older brokers also count a partition whose new replica is being filled. The difference is a lower bound.
-    let counts = answers(observed).map(|broker| {
-        let at_least = broker.under_replicated_partitions.saturating_sub(broker.reassigning_partitions);
-        broker.degraded_partitions.unwrap_or(at_least)
-    });
+    let counts = answers(observed).map(|broker| broker.degraded_partitions);
     if let Some(count) = counts.max().filter(|count| *count > 0) {
         let message = format!("Partitions with fewer in-sync replicas than replicas: {count}");
         return ConditionState::yes(Reason::UnderReplicated, with_pods(message, pods()));

@@ -7,10 +7,7 @@
 use super::{
     Observed, PoolNames, Secrets, Settings, names::SECRETS_FOLDER, secrets, validated::ValidatedPool,
 };
-use crate::{
-    Kind,
-    cluster::security_config::{mechanism, protocol},
-};
+use crate::cluster::security_config::{mechanism, protocol};
 use klamm_operator_api::{AuthenticationType, ListenerStatus, WorkerKind};
 use klamm_security::Secret;
 
@@ -19,19 +16,9 @@ const SETTING: &str = "klamm.rest.authentication";
 /// Key in the pools' Secret.
 pub(super) const TOKEN_FILE: &str = "rest-token";
 
-/// Marks a StatefulSet whose workers authenticate by default. Older ones may have clients without credentials.
-pub(super) const DEFAULT_ANNOTATION: &str = "klamm.dev/authenticates-by-default";
-
 #[must_use]
 pub fn rest_token(secrets: &Secrets, names: &PoolNames) -> Option<Secret<String>> {
     secrets::text(secrets, &names.secrets(), TOKEN_FILE).map(|token| Secret::new(token.to_owned()))
-}
-
-pub(super) fn is_default(pool: &ValidatedPool<'_>, observed: &Observed) -> bool {
-    pool.kind == WorkerKind::Native
-        && observed.object(Kind::StatefulSet, &pool.name()).is_none_or(|set| {
-            set.metadata.annotations.as_ref().is_some_and(|all| all.contains_key(DEFAULT_ANNOTATION))
-        })
 }
 
 /// Adds what the spec does not set.
@@ -48,10 +35,10 @@ pub(super) fn configure(pool: &mut ValidatedPool<'_>, observed: &Observed) {
     // The visitors of a console without a login have no credentials.
     let has_users = |one: &ListenerStatus| one.authentication.unwrap_or_default() != AuthenticationType::None;
     let is_on = match pool.config.get(SETTING) {
-        Some(chosen) => pool.kind == WorkerKind::Native && !chosen.trim().eq_ignore_ascii_case("none"),
-        None => is_default(pool, observed) && has_users(pool.listener) && of_console.is_none_or(has_users),
+        Some(chosen) => !chosen.trim().eq_ignore_ascii_case("none"),
+        None => has_users(pool.listener) && of_console.is_none_or(has_users),
     };
-    if !is_on {
+    if !is_on || pool.kind != WorkerKind::Native {
         return;
     }
 

@@ -1,7 +1,7 @@
 //! The Kubernetes objects of a pool.
 
 use super::{
-    Observed, Settings, authentication,
+    Observed, Settings,
     names::{METRICS_PORT, REST_PORT},
     permissions, pod_template, secrets, settings,
     validated::ValidatedPool,
@@ -92,26 +92,8 @@ pub(super) fn username(pool: &ValidatedPool<'_>, observed: &Observed) -> Option<
 
 /// Returns the ConfigMap and the StatefulSet. A worker reads its settings and credentials once, so a change of them replaces the pods.
 pub(super) fn workers(pool: &ValidatedPool<'_>, observed: &Observed, client: &Settings) -> [Resource; 2] {
-    let without_rack = workers_with(pool, observed, client, false);
-
-    // Running workers get their zone with their next restart. A custom image may lack the provider for variables.
-    let running =
-        observed.object(Kind::StatefulSet, &pool.name()).map(|set| &set.content["spec"]["template"]);
-    let wanted = &without_rack[1].manifest["spec"]["template"];
-    let stays = running.is_some_and(|running| pod_template::is_running_without_rack(running, wanted));
-    if stays || pool.kind == WorkerKind::Java && pool.image.is_some() {
-        return without_rack;
-    }
-
-    workers_with(pool, observed, client, true)
-}
-
-fn workers_with(
-    pool: &ValidatedPool<'_>,
-    observed: &Observed,
-    client: &Settings,
-    has_rack: bool,
-) -> [Resource; 2] {
+    // A custom image may lack the provider for variables.
+    let has_rack = pool.kind == WorkerKind::Native || pool.image.is_none();
     let name = pool.name();
     let worker = settings::properties(&settings::worker(pool, observed, client, has_rack));
     let credentials = pool
@@ -183,9 +165,6 @@ fn object(
     if kind == Kind::StatefulSet && lacks_pod && observed.warnings.contains_key(&pool.kind) {
         let period = observed.now.0.as_second() / RETRY_SECONDS;
         manifest["metadata"]["annotations"]["klamm.dev/retry"] = json!(period.to_string());
-    }
-    if kind == Kind::StatefulSet && authentication::is_default(pool, observed) {
-        manifest["metadata"]["annotations"][authentication::DEFAULT_ANNOTATION] = json!("true");
     }
     Resource::new(kind, name, manifest)
 }

@@ -67,23 +67,6 @@ pub(super) fn build(
     template
 }
 
-/// Returns true if the running workers lack their zone, and `wanted`, which lacks it too, would not replace them.
-pub(super) fn is_running_without_rack(running: &Value, wanted: &Value) -> bool {
-    let mut variables = running["spec"]["containers"][0]["env"].as_array().into_iter().flatten();
-    !variables.any(|variable| variable["name"] == POD_RACK) && has_all_of(running, wanted)
-}
-
-/// Kubernetes adds defaults, also within the elements of lists, and drops some empty values.
-fn has_all_of(actual: &Value, wanted: &Value) -> bool {
-    match wanted {
-        Value::Object(fields) => fields.iter().all(|(name, value)| has_all_of(&actual[name], value)),
-        Value::Array(elements) => {
-            elements.iter().enumerate().all(|(index, value)| has_all_of(&actual[index], value))
-        }
-        _ => actual == wanted || actual.is_null() && (*wanted == json!("") || *wanted == json!(false)),
-    }
-}
-
 fn container(pool: &ValidatedPool<'_>, registry: &str, mounts: &[Value]) -> Value {
     let probe = |path: &str, period: i32, failures: i32| json!({ "httpGet": { "path": path, "port": "rest" }, "periodSeconds": period, "timeoutSeconds": 10, "failureThreshold": failures });
     // A native worker answers `/` only after it has read its topics.

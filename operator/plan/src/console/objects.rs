@@ -151,6 +151,7 @@ fn arguments(
         public_url.map(|url| format!("--public-url={url}")),
         registry.map(|registry| format!("--registry={}", registry.url)),
         pools.first().map(|url| format!("--connect={url}")),
+        pools.get(1).map(|url| format!("--connect={url}")),
         console.base_path.as_ref().map(|path| format!("--base-path={path}")),
         console.is_read_only.then(|| "--read-only".to_owned()),
     ];
@@ -175,9 +176,7 @@ fn pod_template(
     bootstrap: &str,
     pools: &[String],
 ) -> Value {
-    // The image of an older version would refuse unknown options, but it ignores variables.
     let mut variables = vec![json!({ "name": "KLAMM_CONSOLE_OPERATOR_RECORDS", "value": RECORDS_FOLDER })];
-    variables.extend(pools.get(1).map(|url| json!({ "name": "KLAMM_CONSOLE_SECOND_CONNECT", "value": url })));
     if let Some(secret) = console.oidc.as_ref().and_then(|oidc| oidc.client_secret_ref.as_ref()) {
         variables.push(json!({ "name": SECRET_VARIABLE, "valueFrom": { "secretKeyRef": secret } }));
     }

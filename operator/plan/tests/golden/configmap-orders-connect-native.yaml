@@ -20,6 +20,8 @@ data:
     key.converter=org.apache.kafka.connect.json.JsonConverter
     key.converter.schemas.enable=false
     klamm.metrics.listener=\:9404
+    klamm.rest.authentication=kafka
+    klamm.rest.token.file=/run/klamm/secrets/rest-token
     listeners=http\://\:8083
     offset.flush.interval.ms=10000
     offset.storage.topic=orders-connect-offsets
@@ -34,7 +36,7 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    klamm.dev/hash: abe8c82b5e2f0908
+    klamm.dev/hash: 09011021e56e6ebe
   labels:
     app.kubernetes.io/component: connect-native
     app.kubernetes.io/instance: orders

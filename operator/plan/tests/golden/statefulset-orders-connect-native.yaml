@@ -2,7 +2,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    klamm.dev/hash: 4eb649172970ef67
+    klamm.dev/hash: e6c0a67dcd8b619e
   labels:
     app.kubernetes.io/component: connect-native
     app.kubernetes.io/instance: orders
@@ -30,7 +30,7 @@ spec:
   template:
     metadata:
       annotations:
-        klamm.dev/config-hash: 26d1c3b9b9c29856
+        klamm.dev/config-hash: a75602c3c27e1786
       labels:
         app.kubernetes.io/component: connect-native
         app.kubernetes.io/instance: orders

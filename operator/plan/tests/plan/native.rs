@@ -44,29 +44,19 @@ fn deleted(observed: &Observed) -> Vec<String> {
 
 const NATIVE: &str = "orders-connect-native";
 
-/// Leaves a native pool like one that b3454a48 has created.
-fn settle_as_released(observed: &mut Observed) {
-    settle(observed);
-    observed.objects.get_mut(&(Kind::StatefulSet, NATIVE.to_owned())).unwrap().metadata.annotations = None;
-}
-
 #[test]
-fn only_new_pools_with_users_authenticate_by_default() {
+fn pools_with_users_authenticate_by_default() {
     let on = "klamm.rest.authentication=kafka\n";
     let config = |value| json!({"native": {"config": {"klamm.rest.authentication": value}}});
-    for (spec, is_new, console, expected) in [
-        (json!({"native": {}}), true, None, Some(on)),
-        (json!({"native": {}}), true, Some("tokens"), Some("klamm.rest.client.bootstrap.servers=b\\:9094\n")),
-        (json!({"native": {}}), true, Some("plain"), None),
-        (json!({"native": {}, "listener": "plain"}), true, None, None),
-        (json!({"native": {}}), false, None, None),
-        (config("kafka"), false, None, Some("klamm.rest.token.file=/run/klamm/secrets/rest-token\n")),
-        (config("none"), true, None, None),
+    for (spec, console, expected) in [
+        (json!({"native": {}}), None, Some(on)),
+        (json!({"native": {}}), Some("tokens"), Some("klamm.rest.client.bootstrap.servers=b\\:9094\n")),
+        (json!({"native": {}}), Some("plain"), None),
+        (json!({"native": {}, "listener": "plain"}), None, None),
+        (config("kafka"), None, Some("klamm.rest.token.file=/run/klamm/secrets/rest-token\n")),
+        (config("none"), None, None),
     ] {
         let mut observed = Observed { console_listener: console.map(str::to_owned), ..pools(spec) };
-        if !is_new {
-            settle_as_released(&mut observed);
-        }
         settle(&mut observed);
 
         let files = &observed.objects[&(Kind::ConfigMap, NATIVE.to_owned())].content["data"];
@@ -90,7 +80,7 @@ fn pools_match_the_golden_files() {
     let mut observed = pools(json!({"replicas": 1, "native": {}}));
     observed.cluster.spec.bucket =
         from_value(json!({"url": "s3://acme", "secretRef": {"name": "s3"}})).unwrap();
-    settle_as_released(&mut observed);
+    settle(&mut observed);
     let status = settle(&mut observed).status.unwrap();
     assert_eq!((status.ready_replicas, status.native.unwrap().ready_replicas), (2, 1));
     for name in ["orders-connect", "orders-connect-native"] {
@@ -116,25 +106,14 @@ fn pools_match_the_golden_files() {
 }
 
 #[test]
-fn running_workers_get_their_zone_with_their_next_change() {
-    let has_zone =
-        |observed: &Observed| object(observed, Kind::StatefulSet).to_string().contains("KLAMM_RACK");
-
-    // An own image gets no zone, which leaves the same workers as an older operator.
-    let (image, config) = ("r/klamm-connect:0.1.0", json!({"plugin.discovery": "service_load"}));
-    let mut observed = pool(json!({"replicas": 1, "image": image, "config": config}));
-    settle(&mut observed);
-    let running = object(&observed, Kind::StatefulSet)["spec"]["template"].clone();
-    assert!(!has_zone(&observed));
-
-    observed.cluster.spec.connect = from_value(json!({"replicas": 2})).unwrap();
-    settle(&mut observed);
-    assert_eq!(object(&observed, Kind::StatefulSet)["spec"]["template"], running);
-
-    observed.cluster.spec.connect =
-        from_value(json!({"replicas": 2, "config": {"offset.flush.timeout.ms": 9000}})).unwrap();
-    settle(&mut observed);
-    assert!(has_zone(&observed));
+fn workers_get_their_zone_unless_their_image_may_lack_the_provider() {
+    for (spec, expected) in
+        [(json!({"replicas": 1}), true), (json!({"replicas": 1, "image": "r/own:1"}), false)]
+    {
+        let mut observed = pool(spec);
+        settle(&mut observed);
+        assert_eq!(object(&observed, Kind::StatefulSet).to_string().contains("KLAMM_RACK"), expected);
+    }
 }
 
 #[test]

@@ -254,12 +254,9 @@ fn a_survivor_that_remembers_its_leader_is_no_quorum() {
 #[test]
 fn a_planned_move_is_no_degradation_and_hides_none() {
     let mut fake = FakeCluster::ready(THREE);
-    // Older brokers do not count the degraded partitions.
-    for (under_replicated, degraded, expected) in
-        [(2, Some(0), "False"), (2, Some(1), "True"), (2, None, "False"), (3, None, "True")]
-    {
+    for (degraded, expected) in [(0, "False"), (1, "True")] {
         for broker in fake.observed.brokers.values_mut().flatten() {
-            (broker.under_replicated_partitions, broker.reassigning_partitions) = (under_replicated, 2);
+            (broker.under_replicated_partitions, broker.reassigning_partitions) = (2, 2);
             broker.degraded_partitions = degraded;
         }
         fake.settle();

@@ -127,7 +127,7 @@ impl ConsumerGroup {
     pub(super) fn hash(&self, cluster: &dyn Cluster) -> i64 {
         let matched = self.patterns.values().flat_map(|matches| &matches.topics);
         let names: BTreeSet<_> = self.named.keys().chain(matched).collect();
-        metadata_hash(cluster, names.into_iter(), self.metadata_hash)
+        metadata_hash(cluster, names.into_iter())
     }
 
     /// The assignor that most members ask for.

@@ -7,19 +7,11 @@ use super::cluster::{Cluster, TopicInfo};
 use klamm_types::Str;
 use twox_hash::XxHash3_64;
 
-/// Covers those topics that exist, and is 0 if none does. `stored` stays if an earlier version of Klamm has computed it
-/// for the same topics.
-pub(crate) fn metadata_hash<'a>(
-    cluster: &dyn Cluster,
-    sorted_names: impl Iterator<Item = &'a Str>,
-    stored: i64,
-) -> i64 {
+/// Covers those topics that exist, and is 0 if none does.
+pub(crate) fn metadata_hash<'a>(cluster: &dyn Cluster, sorted_names: impl Iterator<Item = &'a Str>) -> i64 {
     let topics: Vec<_> = sorted_names.filter_map(|name| cluster.topic(name)).collect();
     if topics.is_empty() {
         return 0;
-    }
-    if stored == earlier_hash(&topics) {
-        return stored;
     }
 
     let hashes: Vec<u8> = topics.iter().flat_map(|topic| topic_hash(cluster, topic).to_le_bytes()).collect();
@@ -53,14 +45,4 @@ fn add_text(bytes: &mut Vec<u8>, text: &str) {
 
 fn length_of(text: &str) -> [u8; 4] {
     (text.encode_utf16().count() as u32).to_le_bytes()
-}
-
-/// FNV-1a of the ids and the partition counts, as 309b13e5 stores it.
-fn earlier_hash(topics: &[TopicInfo]) -> i64 {
-    const BASIS: u64 = 0xcbf2_9ce4_8422_2325;
-    const PRIME: u64 = 0x0100_0000_01b3;
-
-    let bytes = topics.iter().flat_map(|topic| topic.id.0.into_iter().chain(topic.partitions.to_be_bytes()));
-    let hash = bytes.fold(BASIS, |hash, byte| (hash ^ u64::from(byte)).wrapping_mul(PRIME));
-    (hash ^ BASIS).cast_signed()
 }

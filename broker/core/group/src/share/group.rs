@@ -130,7 +130,7 @@ impl ShareGroup {
         }
         self.forget_deleted_topics(step);
         let subscribers = self.subscribers();
-        let hash = metadata_hash(cluster, subscribers.keys().copied(), self.hash);
+        let hash = metadata_hash(cluster, subscribers.keys().copied());
         let topics = subscribers.keys().filter(|name| !cluster.is_restoring(name, step.group));
         let topics = topics.filter_map(|name| cluster.topic(name));
         let missing: Vec<_> = topics.flat_map(|topic| self.topics.missing(step.now.mono, &topic)).collect();
@@ -210,7 +210,7 @@ impl ShareGroup {
     fn remove(&mut self, step: &mut Step<'_>, members: &BTreeSet<Str>) {
         if !members.is_empty() {
             members.iter().for_each(|id| drop(self.roster.remove(step, id)));
-            self.hash = metadata_hash(step.cluster, self.subscribers().into_keys(), self.hash);
+            self.hash = metadata_hash(step.cluster, self.subscribers().into_keys());
             self.next_epoch(step);
             self.roster.note_if_empty(step);
         }

@@ -88,7 +88,7 @@ impl StreamsGroup {
             Some((seen, hash)) if seen == version => hash,
             _ => {
                 self.plan = Plan::new(topology, step.cluster);
-                metadata_hash(step.cluster, topology.required_topics().into_iter(), self.basis.metadata_hash)
+                metadata_hash(step.cluster, topology.required_topics().into_iter())
             }
         };
         self.planned = Some((version, hash));

@@ -66,18 +66,6 @@ fn expired_groups_have_a_tombstone_for_each_key_of_kafka() {
 }
 
 #[test]
-fn the_hash_of_an_earlier_version_stays_until_the_topics_change() {
-    const EARLIER: i64 = 0x2a25_8f36_33d9_bb23;
-
-    let mut cluster = Rig::new(GroupConfig::default()).cluster;
-    assert_eq!(metadata_hash(&cluster, [Str::from("t")].iter(), EARLIER), EARLIER);
-    assert_eq!(metadata_hash(&cluster, [Str::from("absent")].iter(), EARLIER), 0);
-
-    cluster.set("t", 99);
-    assert_ne!(metadata_hash(&cluster, [Str::from("t")].iter(), EARLIER), EARLIER);
-}
-
-#[test]
 fn the_hash_is_that_of_kafka() {
     let rig = loaded();
     let is_epoch =
@@ -85,7 +73,7 @@ fn the_hash_is_that_of_kafka() {
     let record = rig.log.iter().find(is_epoch).unwrap();
     let stored: ConsumerGroupMetadataValue = decode_value(record.value.clone().unwrap()).unwrap();
 
-    assert_eq!(metadata_hash(&rig.cluster, [Str::from(MIGRATING)].iter(), 0), stored.metadata_hash);
+    assert_eq!(metadata_hash(&rig.cluster, [Str::from(MIGRATING)].iter()), stored.metadata_hash);
 }
 
 /// Without the tag of the classic protocol, Kafka would take the member for a classic one.

@@ -4,22 +4,17 @@
 //! adds it to an ISR. The remaining work is read from the image, so a new active controller continues it.
 
 use super::{DataLoss, Load, Rules, apply, change_first, missing_replicas::add_missing_replicas};
-use crate::{FeatureRange, Image, Partition, Record, mutants};
+use crate::{Image, Partition, Record, mutants};
 use klamm_types::{BrokerId, invariant};
 
-/// In the registration of each node that knows these steps. It is never finalized.
+/// In the registration of each node, because the controllers of f4136dd8 look for it. It is never finalized.
 pub const STEPS_FEATURE: &str = "klamm.controller.steps";
 
 /// The number of partitions after which a decision may leave the rest to [`follow_up`].
 ///
-/// There is no limit beside Apache Kafka or an earlier version. Their controllers would not continue the steps.
+/// There is no limit beside Apache Kafka, whose controllers would not continue the steps.
 pub(super) fn step_limit(rules: Rules<'_>) -> usize {
-    let knows_steps = |features: &[FeatureRange]| features.iter().any(|one| one.name == STEPS_FEATURE);
-    let all_know_steps = !rules.image.has_kafka_nodes()
-        && rules.image.controllers().all(|one| knows_steps(&one.features))
-        && rules.image.brokers().all(|one| knows_steps(&one.features));
-
-    if all_know_steps { rules.step_partitions() } else { usize::MAX }
+    if rules.image.has_kafka_nodes() { usize::MAX } else { rules.step_partitions() }
 }
 
 /// The next step. It takes unavailable replicas out of their ISRs, and elects leaders for partitions without one.

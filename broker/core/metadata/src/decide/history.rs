@@ -7,10 +7,7 @@ use super::{
 use crate::{Image, Record, Resource, Topic};
 use klamm_types::{BrokerEpoch, Str, TopicId, Wall};
 
-/// The level of [`BUCKET_FEATURE`] from which a broker takes part in restore points.
-const HISTORY_LEVEL: i16 = 2;
-
-/// The level from which it knows late partitions and holds.
+/// The level of [`BUCKET_FEATURE`] that brokers announce. Those of f4136dd8 need it for late partitions and holds.
 pub const LATE_PARTITIONS_LEVEL: i16 = 3;
 
 /// A random number that is committed before an entry has it. Copies of the cluster draw other ones.
@@ -73,23 +70,6 @@ impl History {
     pub fn record(&self) -> Record {
         hidden::HISTORY.set(Some(self))
     }
-
-    /// Returns false while a broker of an earlier version writes to the bucket. It deletes what a history would need.
-    #[must_use]
-    pub fn is_possible(image: &Image) -> bool {
-        Self::of(image).is_some() || all_have_level(image, HISTORY_LEVEL)
-    }
-
-    /// Returns false while a registered broker would delete what a late partition or a hold needs.
-    #[must_use]
-    pub fn allows_late_partitions(image: &Image) -> bool {
-        all_have_level(image, LATE_PARTITIONS_LEVEL)
-    }
-}
-
-fn all_have_level(image: &Image, level: i16) -> bool {
-    let mut features = image.brokers().flat_map(|broker| &broker.features);
-    features.all(|one| one.name != BUCKET_FEATURE || one.max >= level)
 }
 
 /// The proof that a topic was deleted. It stays until the topic's objects are gone.
@@ -105,7 +85,7 @@ pub struct DeletedTopic {
     pub source_point: Option<Str>,
 }
 
-/// It has a setting of its own, which earlier versions ignore.
+/// It has a setting of its own.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Deletion {
     /// The offset of the metadata. It orders the deletions within one entry, whatever the clocks say.

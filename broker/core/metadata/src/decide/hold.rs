@@ -40,7 +40,7 @@ impl Hold {
     }
 
     /// # Errors
-    /// `POLICY_VIOLATION` if the name is invalid or holds another point, or a broker would ignore the hold.
+    /// `POLICY_VIOLATION` if the name is invalid or holds another point.
     pub fn place(&self, image: &Image) -> Result<Record, Refused> {
         let Self { name, sampled, needed_period, time } = self;
         hidden::check_bucket(image)?;
@@ -50,11 +50,6 @@ impl Hold {
             return refuse(format!(
                 "the name of a hold has 1 to {NAME_BYTES_MAX} letters, digits, '.', '_' and '-'"
             ));
-        }
-        if !History::allows_late_partitions(image) {
-            return refuse(
-                "a broker of an earlier version would ignore the hold: finish the upgrade".to_owned(),
-            );
         }
         if Self::all(image).any(|other| other.name == *name && other != *self) {
             return refuse(format!(

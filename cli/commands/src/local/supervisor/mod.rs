@@ -106,7 +106,7 @@ pub fn processes(folder: &Path) -> Processes {
 /// Starts a process with the environment of this one, and returns its id. The caller has the cluster's lock.
 pub fn start(folder: &Path, name: &str, command: &Command, log: &Path) -> anyhow::Result<u32> {
     if Contact::read(folder)?.is_none() {
-        Supervisor::launch(folder, None)?.detach()?; // an earlier version has started the cluster
+        Supervisor::launch(folder, None)?.detach()?; // the last one has ended
     }
 
     let processes = protocol::send(folder, &Request::Start(name.to_owned(), Launch::new(command, log)?))?;

@@ -22,8 +22,7 @@ use std::collections::BTreeMap;
 pub const RETENTION_MILLIS: u64 = 6 * 3_600_000;
 
 /// The reason for an answer without a value.
-pub const NO_HISTORY: &str =
-    "it keeps no history (Apache Kafka, an older Klamm, or klamm.health.interval.ms=0)";
+pub const NO_HISTORY: &str = "it keeps no history (Apache Kafka, or klamm.health.interval.ms=0)";
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct Answer<H, I> {

@@ -17,14 +17,12 @@ fn in_steps(image: &Image) -> Rules<'_> {
 }
 
 fn process(id: BrokerId, incarnation: u8) -> Registration {
-    let mut new = Registration {
+    Registration {
         id,
         incarnation: Uuid([incarnation; 16]),
         directories: vec![volume(id.0), volume(id.0 + 10)],
         ..Registration::default()
-    };
-    new.features.push(FeatureRange { name: STEPS_FEATURE.into(), min: 0, max: 1 });
-    new
+    }
 }
 
 /// Two brokers, and seven partitions on `replicas`. Those of broker 1 are in its first directory.
@@ -131,15 +129,18 @@ fn the_last_whole_replica_stays_eligible_if_it_is_fenced_between_two_steps() {
 }
 
 #[test]
-fn no_steps_are_left_to_an_earlier_version() {
+fn no_steps_are_left_to_apache_kafka() {
     let start = cluster(&[ONE]);
-    let earlier = register_controller(&start, &Registration::default()).unwrap();
+    // Only Kafka supports such low levels.
+    let features =
+        start.features.iter().map(|(name, max)| FeatureRange { name: name.clone(), min: 0, max }).collect();
+    let kafka = register_controller(&start, &Registration { features, ..Registration::default() }).unwrap();
 
-    let mixed = apply_all(&start, &earlier);
+    let mixed = apply_all(&start, &kafka);
     assert!(!fenced(in_steps(&mixed), ONE).leads_any(ONE));
     assert!(step_before_registration(in_steps(&mixed), &process(ONE, 2), false).unwrap().is_empty());
 
-    let downgraded = apply_all(&fenced(in_steps(&start), ONE), &earlier);
+    let downgraded = apply_all(&fenced(in_steps(&start), ONE), &kafka);
     assert_eq!(take_all(downgraded, follow_up).1, [7]);
 }
 

@@ -1,11 +1,10 @@
-//! Processes without a supervisor: those of earlier versions, which ran only on Linux.
+//! Recognizes processes whose supervisor was killed, or cannot be reached from this network namespace.
 //!
 //! Their ids are in the cluster's files, and `/proc` tells whether an id still means the same process. Other systems
 //! have no such directory, so nothing is found there.
 
-use klamm_world::real::platform;
 use std::{
-    fs::{self, File},
+    fs,
     path::{Path, PathBuf},
 };
 
@@ -34,25 +33,7 @@ pub fn is_broker(pid: u32, home: &Path) -> bool {
     is_moved || own.canonicalize().is_ok_and(|own| own == file)
 }
 
-/// True for a process that a supervisor has started, and for one that is exiting and has lost its arguments.
-pub fn ends_without_supervisor(pid: u32) -> bool {
-    let variable = format!("{}=1", platform::SUPERVISED);
-    read(pid, "environ").split('\0').any(|one| one == variable) || read(pid, "cmdline").is_empty()
-}
-
 fn read(pid: u32, name: &str) -> String {
     let bytes = cfg!(target_os = "linux").then(|| fs::read(format!("/proc/{pid}/{name}")).ok()).flatten();
     String::from_utf8_lossy(&bytes.unwrap_or_default()).into_owned()
-}
-
-/// An earlier `klamm up` in the foreground looks after the cluster until this file changes.
-const RUN_FILE: &str = "run.id";
-
-/// It acts while it can lock the directory itself.
-pub fn lock_target(folder: &Path) -> Option<File> {
-    folder.join(RUN_FILE).exists().then(|| File::open(folder).ok())?
-}
-
-pub fn dismiss_foreground(folder: &Path) {
-    let _ = File::options().write(true).truncate(true).open(folder.join(RUN_FILE));
 }
