@@ -1,26 +1,23 @@
-"""The converters of the registry answer as Confluent's do, and keep the keys of release 309b13e5.
+"""The converters of the registry answer as Confluent's do.
 
-The tables in data/ have the answers of both for data/mappings.py. docs/reference/beside-confluent.md has the versions,
+The tables in data/ have its answers for data/mappings.py. docs/reference/beside-confluent.md has the versions,
 and explains each line of read-differences.tsv.
 """
 
 import json
 
 import pytest
-from confluent_kafka import Producer
 from data import answers
 from data.answers import format_of, register, table, writing
-from harness import Worker, eventually, http
+from harness import Worker, eventually
 from sink_helpers import avro, committed, trace
 from test_data import AVRO, JSON, PROTOBUF, between, line, ours, read, values, write
 
 JAVA = {case: answer for case, answer in table("written-java").items() if answer}
-LEGACY = {case: answer for case, answer in table("written-309b13e5").items() if answer}
 # Confluent's converter writes these, and cannot read them. Klamm refuses them.
 UNREADABLE = {f"PROTOBUF.whole-{name}" for name in ("Decimal", "Date", "Time", "Timestamp")}
 # Java 17 prints a float in these with a digit that it does not need.
 LONGER_FLOAT = {"JSON.edges", "JSON.seed-23"}
-NESTED = "PROTOBUF.foreign-nested"
 KEY = {"is_key": "true"}
 
 
@@ -47,77 +44,43 @@ def changed_records(cluster, earlier, part):
     return {case for case, answer in zip(earlier, found, strict=True) if answer.get("value") != expected[case]}
 
 
-def test_keys_of_309b13e5_keep_their_bytes(cluster):
-    assert len(LEGACY) > 150 and not changed_records(cluster, LEGACY, "key")
-
-
 @pytest.mark.long
 def test_keys_of_java_keep_their_bytes(cluster):
-    same_schema = {"AVRO.whole-Decimal", "PROTOBUF.default-time", "PROTOBUF.year-1"}
-    assert all(JAVA[case][0] == LEGACY[case][0] for case in same_schema)
-    assert changed_records(cluster, JAVA, "key") == UNREADABLE | LONGER_FLOAT | same_schema
-
-
-@pytest.mark.long
-def test_records_of_309b13e5_keep_their_values(cluster):
-    found = answers.read_all(cluster, ours, LEGACY, **{"in.klamm.mapping": "legacy"})
-    # 309b13e5 took a nested message after a map for another one.
-    assert different(found, table("read-309b13e5")).keys() == {NESTED}
-    assert found[NESTED][1] == table("read-java")[NESTED][1]
-
-
-@pytest.mark.long
-def test_a_sink_without_a_mapping_has_the_values_of_309b13e5_or_of_java(cluster):
-    found = answers.read_all(cluster, ours, LEGACY)
-    payloads = {case: answer and answer[1] for case, answer in found.items()}
-    changed = different(payloads, {case: answer[1] for case, answer in table("read-309b13e5").items() if answer})
-    # Java reads the date that 309b13e5 wrote in the Julian calendar.
-    assert changed.pop("PROTOBUF.year-1") == {"a": -719166}
-    assert changed == {case: table("read-java")[case][1] for case in changed}
-    assert all("foreign" in case for case in changed)
-
-
-def test_the_subject_chooses_the_mapping(cluster):
-    case = "PROTOBUF.twice-shop.Row"
-    http("PUT", f"{cluster.registry}/config/both-key", {"compatibility": "NONE"})
-    for earlier in (LEGACY, JAVA):
-        prefix = register(cluster, "both-key", "PROTOBUF", earlier[case][0])
-        assert values([writing(cluster, case, "both", **KEY)])[0][:5] == prefix
-    assert values([writing(cluster, case, "new", **KEY)])[0][:5] == prefix
-
-    # A new field must not rename the nested messages of a legacy subject.
-    register(cluster, "grown-value", "PROTOBUF", LEGACY[case][0])
-    _, of, value = answers.WRITTEN[case]
-    grown = of | {"fields": [*of["fields"], {"field": "n", "type": "int32"}]}
-    record = write(PROTOBUF, cluster, "grown", {"schema": grown, "payload": value | {"n": 5}})
-    assert read(PROTOBUF, cluster, record) == value | {"before": None, "n": 5}
+    assert changed_records(cluster, JAVA, "key") == UNREADABLE | LONGER_FLOAT | {"AVRO.whole-Decimal"}
 
 
 def test_one_decimal_is_never_guessed(cluster):
     text, payload = JAVA["AVRO.whole-Decimal"]
     of_java = line(between(AVRO, JSON, cluster), register(cluster, "t-value", "AVRO", text) + bytes.fromhex(payload))
-    for answer in ours([of_java, writing(cluster, "AVRO.whole-Decimal", "new", **KEY)]):
-        assert answer["error"].startswith("Fatal") and "klamm.mapping=java" in answer["error"]
+    [answer] = ours([of_java])
+    assert answer["error"].startswith("Fatal") and "klamm.mapping=java" in answer["error"]
 
 
-def test_a_decimal_of_java_that_looks_like_a_legacy_one_stops_a_sink(tmp_path, cluster):
+def test_a_new_key_can_be_one_decimal_and_never_has_a_length(cluster):
+    [key] = values([writing(cluster, "AVRO.whole-Decimal", "new", **KEY)])
+    of_java = bytes.fromhex(JAVA["AVRO.whole-Decimal"][1])
+    assert key[6:] == of_java and int.from_bytes(key[5:], signed=True) == int.from_bytes(of_java, signed=True)
+
+    [answer] = ours([writing(cluster, "AVRO.whole-Decimal", "new", **KEY, **{"out.klamm.mapping": "legacy"})])
+    assert answer["error"].startswith("Fatal") and "key.converter.klamm.mapping=java" in answer["error"]
+
+
+def test_a_decimal_with_two_readings_stops_a_sink_until_it_has_a_mapping(tmp_path, cluster):
     prefix = register(cluster, "t-value", "AVRO", JAVA["AVRO.whole-Decimal"][0])
     cluster.create_topic("t")
     cluster.produce("t", [prefix + b"\x02\x08"])
-    like_java = Producer(cluster.client_settings())
-    like_java.produce("t", prefix + b"\x02\x07")
-    assert like_java.flush(120) == 0
 
-    sinks = {"auto": {"errors.tolerance": "all"}, "java": {"value.converter.klamm.mapping": "java"}}
+    sinks = {name: {"value.converter.klamm.mapping": name} for name in ("java", "legacy")}
+    sinks["auto"] = {"errors.tolerance": "all"}
     own = {"connector.class": "FileStreamSink", "topics": "t"} | avro(cluster)
     connectors = [own | {"name": name, "file": tmp_path / name} | more for name, more in sinks.items()]
     worker = Worker(tmp_path, cluster, connectors).start()
     eventually("one has failed", lambda: "klamm.mapping=java" in trace(worker, "auto"))
-    eventually("the other has read both", lambda: committed(cluster, "java") == 2)
+    assert not (tmp_path / "auto").read_text()
 
-    assert (tmp_path / "java").read_text().replace(".", "").lstrip("0").split()[0] == "520"
-    assert "7" not in (tmp_path / "auto").read_text() and committed(cluster, "auto") < 2
-    assert worker.output().count("is read with a length") == 1
+    for name, digits in [("java", "520"), ("legacy", "8")]:
+        eventually("it has read the record", lambda name=name: committed(cluster, name) == 1)
+        assert (tmp_path / name).read_text().replace(".", "").lstrip("0").strip() == digits
 
 
 def test_plain_json_fits_the_latest_version_or_is_refused(cluster):

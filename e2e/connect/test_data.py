@@ -150,18 +150,18 @@ def test_avro_equals_confluents_converter(cluster):
     lines = [line(between(JSON, AVRO, cluster), record, f"t{n}") for n, record in enumerate(records)]
     pairs = [(case, answer["value"]) for case, answer in zip(lines, java(lines), strict=True) if answer.get("value")]
     assert len(pairs) > 40
-    assert [record[5:] for record in values([case for case, _ in pairs])] == [record[5:] for _, record in pairs]
-    # The jar recognizes the entries of a map only by the property that the legacy mapping gives them.
-    written = values([case | {"settings": case["settings"] | {"out.klamm.mapping": "legacy"}} for case, _ in pairs])
+    written = values([case for case, _ in pairs])
     assert [record[5:] for record in written] == [record[5:] for _, record in pairs]
     back = between(AVRO, JSON, cluster, **{"out.schemas.enable": "false"})
     own = [line(back, record, case["topic"]) for (case, _), record in zip(pairs, written, strict=True)]
     theirs = [line(back, record, case["topic"]) for case, record in pairs]
     expected = values(own)
-    assert values(own + theirs, java) == expected * 2
-    # The jar has another namespace in place of Confluent's, so its maps with other keys than strings look like arrays.
+    assert values(theirs, java) == expected
+    # The jar has another namespace in place of Confluent's, so each side takes the other's maps with other keys than
+    # strings for arrays.
     has_entries = [b'"keys": {"type": "int32"}' in base64.b64decode(case["value"]) for case, _ in pairs]
-    assert all(skip or one == other for skip, one, other in zip(has_entries, values(theirs), expected, strict=True))
+    for found in (values(theirs), values(own, java)):
+        assert all(skip or one == other for skip, one, other in zip(has_entries, found, expected, strict=True))
     assert has_entries.count(False) > 25
 
 

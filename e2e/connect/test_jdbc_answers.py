@@ -1,4 +1,4 @@
-"""The JDBC connectors give the answers that Confluent's gave, and with the legacy mapping those of 309b13e5."""
+"""The JDBC connectors give the answers that Confluent's gave."""
 
 import pytest
 from harness import Worker
@@ -40,14 +40,3 @@ def test_source_answers_as_java(tmp_path, cluster, database, driver):
 def test_sink_answers_as_java(tmp_path, cluster, database, driver):
     answers = sink_cases.observe(Worker(tmp_path, cluster).start(), cluster, database, database.url, {})
     check(answers, load("sink-java.tsv", driver), load("sink-differences.tsv", driver))
-
-
-@pytest.mark.long
-@pytest.mark.parametrize("driver", DRIVERS)
-def test_legacy_source_answers_as_309b13e5(tmp_path, cluster, database, driver):
-    worker = Worker(tmp_path, cluster).start()
-    answers = source_cases.observe(worker, cluster, database, database.url, {"klamm.mapping": "legacy"})
-    newly_accepted = {
-        ("alone", "time = '01:00:00';db.timezone=IST"): f"Time?{' duration' * (driver != 'postgres')} 3600000"
-    }
-    check(answers, load("source-309b13e5.tsv", driver), newly_accepted)

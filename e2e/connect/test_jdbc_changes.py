@@ -110,7 +110,6 @@ def test_bulk_keeps_suffix_and_order(tmp_path, cluster, server, request):
         "asorted": {"table_whitelist": "sorted", "query_suffix": "WHERE sorted.id > 1 ORDER BY id DESC"},
         "b": {"query": "select id from sorted where id > 1 order by id desc"},
         "c": {"query": "select id from sorted s", "query_suffix": "where s.id > 0 order by id desc limit 2"},
-        "dsorted": {"table_whitelist": "sorted", "query_suffix": "AND id > 1 ORDER BY q.id DESC"},
     }
 
     bulk = {"mode": "bulk", "poll_interval_ms": 10**8}

@@ -1,16 +1,13 @@
-"""A JDBC source keeps its mapping and a compatible schema, and says when it leaves rows unread."""
+"""A JDBC source keeps a compatible schema, and says when it leaves rows unread."""
 
 import json
 import signal
 
 import pytest
-from confluent_kafka import Consumer, TopicPartition
 from harness import Worker, http
 from harness.prometheus import expect_alerts
 from jdbc import marked
-from jdbc.common import wait
-from jdbc.sink_cases import record
-from jdbc.upgrade import PLAIN
+from jdbc.common import wait, wait_for_step
 from sink_helpers import avro, check, trace
 from test_jdbc import payloads, sink, source, wait_for_rows
 
@@ -35,61 +32,20 @@ def replace(worker, old, connector):
     assert worker.call("PUT", f"/connectors/{connector['name']}/config", connector)[0] == 201
 
 
-@pytest.mark.parametrize(("mapping", "fee"), [("java", 3.0), ("legacy", "$3.00")])
-def test_a_topic_keeps_its_mapping_through_a_rewind_a_reset_and_a_new_name(tmp_path, cluster, postgres, mapping, fee):
-    postgres.query(f"create table {mapping} (id serial, fee money); insert into {mapping} values (1, 3)")
-    connector = source(postgres, table_whitelist=mapping) | PLAIN
-    first = connector | {"klamm.mapping": "legacy"} if mapping == "legacy" else connector
-    worker = Worker(tmp_path, cluster, [first]).start()
-    values(cluster, mapping, 1)
-    assert worker.stop() == 0
-
-    worker = Worker(tmp_path, cluster, [connector]).start()
-    for count, offset in [(2, {"incrementing": 0}), (3, None)]:
-        set_offset(worker, "source", offset)
-        values(cluster, mapping, count)
-    replace(worker, "source", connector | BULK | {"name": "other"})
-
-    assert [json.loads(value)["fee"] for value in values(cluster, mapping, 4)] == [fee] * 4
-    wait(lambda: [task.get("facts") for task in worker.tasks("other")] == [{f"mapping of {mapping}": mapping}])
-    assert not trace(worker, "other")
-
-
-def test_a_bulk_source_without_its_store_asks_until_it_is_answered(tmp_path, cluster, postgres):
-    postgres.query("create table lost (fee money); insert into lost values (3)")
-    cluster.create_topic("lost")
-    cluster.produce("lost", ['{"fee":"$3.00"}'])
-    connector = source(postgres, table_whitelist="lost") | PLAIN | BULK
-
-    for setting, is_asked in [({}, True), ({}, True), ({"klamm.mapping": "legacy"}, False), ({}, False)]:
-        count = cluster.count("lost")
-        worker = Worker(tmp_path, cluster, [connector | setting]).start()
-        assert set(values(cluster, "lost", count + 1)) == {b'{"fee":"$3.00"}'}
-        wait(lambda worker=worker: any(task.get("facts") for task in worker.tasks("source")))
-        assert ("unknown type mapping" in trace(worker, "source")) == is_asked
-        assert worker.stop() == 0
-
-
-def test_a_new_sink_with_initial_offsets_has_the_mapping_of_java(tmp_path, cluster, postgres):
-    postgres.query("create table days (c0 date)")
-    cluster.create_topic("days")
-    cluster.produce("days", [record(["Date = -719164"])] * 2)
-    consumer = Consumer(cluster.client_settings() | {"group.id": "connect-sink"})
-    consumer.commit(offsets=[TopicPartition("days", 0, 1)], asynchronous=False)
-    consumer.close()
-
-    Worker(tmp_path, cluster, [sink(postgres, topics="days")]).start()
-    wait_for_rows(postgres, "select c0::text from days", [("0001-01-01",)])
-
-
 def test_sources_of_84087ec0_keep_their_bytes_also_if_they_are_rewound_first(tmp_path, cluster, postgres):
     fixture = marked.restore(tmp_path, cluster, postgres)
-    assert marked.run(tmp_path, cluster, postgres, marked.LATER) == fixture["later"]
+    connectors = {one["name"]: one for one in marked.connectors(cluster, postgres)}
+    worker = Worker(tmp_path, cluster, [connectors.pop("legacy")]).start()
+    wait_for_step(worker, "legacy")
+    assert worker.stop() == 0
+
+    # After the upgrade step, that source has the same new records as the one that always had Java's types.
+    later = fixture["later"] | {"legacy": fixture["later"]["plain"]}
+    assert marked.run(tmp_path, cluster, postgres, marked.LATER, "java") == later
 
     (tmp_path / "offsets").write_bytes(bytes.fromhex(fixture["offsets"]))
     worker = Worker(tmp_path, cluster).start()
-    for connector in marked.connectors(cluster, postgres):
-        name = connector["name"]
+    for name, connector in connectors.items():
         before = values(cluster, name, 1)
         worker.call("POST", "/connectors", {"name": name, "config": connector, "initial_state": "STOPPED"})
         set_offset(worker, name, {"incrementing": 0})

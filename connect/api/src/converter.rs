@@ -4,22 +4,12 @@ use crate::Result;
 use async_trait::async_trait;
 use bytes::Bytes;
 use klamm_connect_core::{Data, Distortions, SchemaRef};
-use klamm_records::BatchHeader;
 
-/// True if a batch is not from the worker of 309b13e5. That always had a producer id, and no transaction.
-/// Kafka's worker has no producer id unless its settings ask for one.
-#[must_use]
-pub fn is_foreign(batch: &BatchHeader) -> bool {
-    batch.producer_id.0 < 0 || batch.attributes.is_transactional()
-}
-
-/// What the record and its batch say about a key or a value.
+/// What the record says about a key or a value.
 #[derive(Clone, Copy)]
 pub struct Surroundings<'a> {
     /// Returns the last header with a name. A header may name the schema.
     pub header: &'a (dyn Fn(&str) -> Option<Bytes> + Sync),
-    /// See [`is_foreign`].
-    pub is_foreign: bool,
 }
 
 /// Converts the keys or the values of one task. `None` is null. A bad record gives [`crate::Error::Data`].

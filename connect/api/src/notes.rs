@@ -1,4 +1,4 @@
-//! Decisions that must outlast a change or a reset of offsets (docs/internals/mappings.md).
+//! Decisions that must outlast a change or a reset of offsets (docs/internals/connect.md).
 
 use crate::{Position, Result, SourceOffsets};
 use std::sync::Arc;
@@ -25,23 +25,5 @@ impl Notes {
             return Ok(());
         }
         self.0.put(Arc::new(key), note).await
-    }
-
-    /// True if the connector existed when the store was stamped, so that an earlier worker may have run it.
-    pub async fn is_inherited(&self, connector: &str) -> Result<bool> {
-        Ok(self.inherited_offset(connector, &Position::new()).await?.is_some())
-    }
-
-    /// The offset of a table or a query as it was when the store was stamped.
-    pub async fn inherited_offset(&self, connector: &str, partition: &Position) -> Result<Option<Position>> {
-        self.get(&Self::inherited_key(connector, partition)).await
-    }
-
-    /// The empty partition stands for the connector itself.
-    #[must_use]
-    pub fn inherited_key(connector: &str, partition: &Position) -> Position {
-        let mut key = partition.clone();
-        key.insert("inherited".to_owned(), connector.into());
-        key
     }
 }

@@ -7,10 +7,7 @@ use crate::{
 use async_trait::async_trait;
 use klamm_connect_core::{Key, Problem, Properties, Settings};
 use klamm_sdk::Cluster;
-use std::{
-    sync::{Arc, OnceLock},
-    time::Duration,
-};
+use std::{sync::Arc, time::Duration};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Direction {
@@ -45,11 +42,7 @@ pub struct Context {
     pub memory: MemoryBudget,
     pub offsets: Arc<dyn SourceOffsets>,
     pub notes: Notes,
-    /// The last stored settings of its first task when this job began. In a group another worker can have defined them.
-    pub stored_task: Option<Arc<Properties>>,
     pub schemas: Arc<dyn TopicSchemas>,
-    /// A sink may set it in [`Plugin::start`]. The metadata of its commits then begins with this word and a space.
-    pub commit_note: Arc<OnceLock<&'static str>>,
     /// Only those of a task are shown.
     pub remarks: Remarks,
 }

@@ -5,11 +5,9 @@ use async_trait::async_trait;
 use klamm_connect_core::{DataError, Record, evolution::LogPosition};
 use std::{collections::BTreeMap, sync::Arc};
 
-/// The metadata of a commit is `klamm:TOPIC_ID:CLUSTER_ID`, after the [note](crate::Context::commit_note) of the task
-/// and, in a restored topic, `@GENERATION`.
+/// The metadata of a commit is `klamm:TOPIC_ID:CLUSTER_ID`, in a restored topic after `@GENERATION`. Stored commits can
+/// begin with another word.
 pub const COMMIT_MARK: &str = "klamm:";
-/// The `group.instance.id` of each task ends with this. That of a task of 309b13e5 does not.
-pub const INSTANCE_MARK: &str = ".klamm";
 
 pub type TopicPartition = (Arc<str>, i32);
 

@@ -112,7 +112,6 @@ mod tests {
             ("String", "converter.encoding=latin1 schemas.enable=false", ""),
             ("Protobuf", "wrapper.for.nullables=true optional.for.proto2=TRUE", ""),
             ("Protobuf", "optional.for.proto2=false", "java"),
-            ("Protobuf", "optional.for.proto2=false klamm.mapping=legacy", "warning"),
             ("Avro", "basic.auth.credentials.source=USER_INFO schema.registry.basic.auth.user.info=a:b", ""),
             ("Avro", "schema.registry.basic.auth.credentials.source=SASL_INHERIT", "java"),
             ("Avro", "bearer.auth.token=t max.retries=9 proxy.host=", ""),

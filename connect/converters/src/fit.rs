@@ -1,6 +1,6 @@
 //! Fits a value into a registered schema, which with `use.latest.version` is not the value's own.
 
-use crate::{avro, bad, names, options::Options};
+use crate::{avro, bad, names};
 use klamm_connect_core::{DataError, Distortion, Distortions, Kind, Schema, Value, java};
 use klamm_registry_formats::json::exact_float;
 
@@ -21,19 +21,15 @@ pub fn field<'a>(whole: &'a Value, at: usize, name: &str, defaults: bool) -> Opt
 }
 
 /// Refuses a member of plain JSON that would be dropped. The fields of a struct may be, as with Confluent's converters.
-pub fn all_members(
-    whole: &Value,
-    options: Options,
-    has_field: impl Fn(&str) -> bool,
-) -> Result<(), DataError> {
+pub fn all_members(whole: &Value, has_field: impl Fn(&str) -> bool) -> Result<(), DataError> {
     let Value::Map(entries) = whole else { return Ok(()) };
     let mut names = entries.iter().filter(|(_, value)| !value.is_null()).map(|(name, _)| name);
     match names.find(|name| !matches!(name, Value::String(name) if has_field(name))) {
-        Some(name) if !options.quirks.is_lossy => {
+        Some(name) => {
             let name = java::text(name).escape_debug().take(100).collect::<String>();
             bad(format!("field {name}: the registered schema lacks it; the ReplaceField SMT drops fields"))
         }
-        _ => Ok(()),
+        None => Ok(()),
     }
 }
 
@@ -70,20 +66,20 @@ pub fn whole_number(value: &Value) -> Option<i64> {
     }
 }
 
-pub fn double(value: &Value, options: Options) -> Option<f64> {
+pub fn double(value: &Value) -> Option<f64> {
     match value {
         Value::Float32(number) => Some((*number).into()),
         Value::Float64(number) => Some(*number),
         _ => {
             let whole = whole_number(value)?;
-            (options.quirks.is_lossy || whole as f64 as i128 == i128::from(whole)).then_some(whole as f64)
+            (whole as f64 as i128 == i128::from(whole)).then_some(whole as f64)
         }
     }
 }
 
-pub fn float(value: &Value, options: Options) -> Option<f32> {
-    let wide = double(value, options)?;
-    if options.quirks.is_lossy || wide.is_nan() || f64::from(wide as f32) == wide {
+pub fn float(value: &Value) -> Option<f32> {
+    let wide = double(value)?;
+    if wide.is_nan() || f64::from(wide as f32) == wide {
         return Some(wide as f32);
     }
     exact_float(&java::text(value))

@@ -6,7 +6,6 @@ mod classes;
 mod fit;
 pub mod json;
 mod json_schema;
-mod legacy;
 mod names;
 mod options;
 mod plain;

@@ -6,7 +6,6 @@ pub fn for_avro(name: &str, options: Options) -> String {
     let is_valid = name.starts_with(|letter: char| !letter.is_numeric())
         && name.chars().all(|letter| letter.is_alphanumeric() || letter == '_');
     match options.scrubs_names {
-        _ if options.quirks.has_ascii_names => plain(name),
         true => scrubbed(name),
         false if is_valid => name.to_owned(),
         false => plain(name),
@@ -14,7 +13,7 @@ pub fn for_avro(name: &str, options: Options) -> String {
 }
 
 pub fn for_protobuf(name: &str, options: Options) -> String {
-    match options.scrubs_names && !options.quirks.has_ascii_names {
+    match options.scrubs_names {
         true if name.starts_with('_') => scrubbed(&format!("x{name}")),
         true => scrubbed(name),
         false => plain(name),

@@ -1,23 +1,21 @@
 //! The mapping of types and values in the registry's converters. `registry::settings` has the setting of each field.
 
-use crate::{json::Style, legacy::Quirks};
-use klamm_connect_core::calendar::Calendar;
+use crate::json::Style;
 
-/// See docs/internals/mappings.md.
+/// See docs/internals/connect.md.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Mapping {
-    /// Confluent's values. A sink's schemas are those of `Legacy` where that loses nothing.
+    /// Confluent's, apart from the cases in docs/reference/beside-confluent.md.
     #[default]
     Auto,
     Java,
-    /// That of release 309b13e5.
-    Legacy,
+    /// Like `Auto`, but reads a whole Avro decimal with its length. It writes nothing.
+    WithLength,
 }
 
 #[derive(Clone, Copy, Default)]
 pub struct Options {
     pub mapping: Mapping,
-    pub quirks: Quirks,
     pub style: Style,
     pub omits_metadata: bool,
     pub marks_optional: bool,
@@ -42,14 +40,5 @@ pub struct Options {
 impl Options {
     pub fn is_java(self) -> bool {
         self.mapping == Mapping::Java
-    }
-
-    /// Returns true if a writer replaces null by the default in the record's own schema.
-    pub fn takes_own_defaults(self) -> bool {
-        self.style.defaults && !self.quirks.takes_registered_defaults
-    }
-
-    pub fn calendar(self) -> Calendar {
-        if self.quirks.is_gregorian { Calendar::Gregorian } else { Calendar::Hybrid }
     }
 }

@@ -48,8 +48,6 @@ pub struct Configs {
     tasks: BTreeMap<String, TaskSet>,
     /// They count when their `commit-` record arrives.
     uncommitted: BTreeMap<Job, Arc<Properties>>,
-    /// The last record of each connector's first task. No worker ever removes it from the topic.
-    last_tasks: BTreeMap<String, Arc<Properties>>,
     restarts: BTreeMap<Job, Restarts>,
     /// The level of each logger, and the offset of its record.
     pub loggers: BTreeMap<String, (String, i64)>,
@@ -70,9 +68,6 @@ impl Table for Configs {
             };
         } else if let Some(job) = key.strip_prefix("task-").and_then(Job::of_task) {
             let Some(config) = properties(&value) else { return };
-            if job.task == Some(0) {
-                self.last_tasks.insert(job.connector.clone(), config.clone());
-            }
             self.uncommitted.insert(job, config);
         } else if let Some(name) = key.strip_prefix("commit-") {
             self.apply_commit(name, offset, value["tasks"].as_u64().unwrap_or(0));
@@ -131,12 +126,6 @@ impl Configs {
     #[must_use]
     pub fn tasks(&self, name: &str) -> &[Arc<Properties>] {
         self.tasks.get(name).map_or(&[], |set| &set.configs)
-    }
-
-    /// The first task that a connector of this name has had last, also if it was stopped or deleted since.
-    #[must_use]
-    pub fn last_task(&self, name: &str) -> Option<&Arc<Properties>> {
-        self.last_tasks.get(name)
     }
 
     #[must_use]
@@ -279,7 +268,6 @@ mod tests {
                 (&compacted.connectors, &compacted.targets),
                 "{seed}"
             );
-            assert_eq!(whole.last_tasks, compacted.last_tasks, "{seed}");
             for job in compacted.jobs().iter().filter(|job| job.task.is_some()) {
                 let Some(spec) = compacted.spec(job) else { continue };
                 assert_eq!(spec.config["version"], whole.connectors[&job.connector]["version"], "{seed}");

@@ -43,11 +43,6 @@ impl SourceOffsetTable {
         self.stored.get(&(connector.to_owned(), java_text(partition))).map(|stored| &stored.offset)
     }
 
-    /// The connector of each offset.
-    pub fn connectors(&self) -> impl Iterator<Item = &str> {
-        self.stored.keys().map(|(name, _)| name.as_str())
-    }
-
     /// Each partition of a connector with its offset.
     pub fn of<'a>(&'a self, connector: &'a str) -> impl Iterator<Item = (&'a Position, &'a Position)> {
         let own = self.stored.iter().filter(move |((name, _), _)| name == connector);

@@ -72,13 +72,6 @@ async fn open(worker: &Worker, connectors: &[NewConnector]) -> Result<()> {
     worker.cluster_id.get_or_init(|| metadata.cluster_id.unwrap_or_default().to_string());
     worker.check_is_no_standby().await?;
     tokio::try_join!(worker.configs.open(), worker.statuses.open(), worker.offsets.open())?;
-
-    // A group stores each connector that it has run. A standalone worker has only its files.
-    let existing = match worker.settings.group() {
-        Some(_) => worker.configs.read().connectors().keys().cloned().collect(),
-        None => connectors.iter().map(|connector| connector.name.clone()).collect(),
-    };
-    worker.offsets.stamp(existing).await?;
     worker.learn_of_restore().await?;
 
     for NewConnector { name, config, target } in connectors {

@@ -145,7 +145,6 @@ impl Worker {
         let offsets_of = |name: &str| {
             Arc::new(ConnectorOffsets { store: self.offsets.clone(), connector: name.to_owned() })
         };
-        let stored_task = self.last_task(connector, config, &plugin);
         let schemas = Arc::new(ConverterSchemas::new(&self.settings.values, &settings));
         let context = Context {
             connector: connector.to_owned(),
@@ -153,34 +152,10 @@ impl Worker {
             memory: self.memory.clone(),
             offsets: offsets_of(connector),
             notes: Notes::new(offsets_of(Notes::OWNER)),
-            stored_task,
             schemas,
-            commit_note: Arc::default(),
             remarks: Remarks::default(),
         };
         Ok(Resolved { plugin, settings, context })
-    }
-
-    /// A connector of another class may have had the name before. If the task has ended, so may one of other topics.
-    fn last_task(
-        &self,
-        connector: &str,
-        config: &Properties,
-        plugin: &Arc<dyn Plugin>,
-    ) -> Option<Arc<Properties>> {
-        let configs = self.configs.read();
-        let stored = configs.last_task(connector).cloned();
-        let has_ended = configs.tasks(connector).is_empty();
-        drop(configs);
-
-        let has_same_topics = |task: &Properties| {
-            ["topics", "topics.regex"].iter().all(|name| task.get(*name) == config.get(*name))
-        };
-
-        stored
-            .filter(|task| !has_ended || has_same_topics(task))
-            .filter(|task| self.plugins.of(task).is_ok_and(|other| Arc::ptr_eq(other, plugin)))
-            .or_else(|| self.offsets.earlier_task(connector))
     }
 
     pub fn client_settings(&self, connector: &Settings, client: &str) -> Settings {

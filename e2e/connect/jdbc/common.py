@@ -7,11 +7,18 @@ from harness import eventually
 SOURCE = {"connector.class": "io.confluent.connect.jdbc.JdbcSourceConnector", "poll.interval.ms": 600_000}
 SOURCE |= {"query.retry.attempts": 1}
 SINK = {"connector.class": "io.confluent.connect.jdbc.JdbcSinkConnector", "max.retries": 0}
+JAVA = {"klamm.mapping": "java"}
 HERE = Path(__file__).parent
 
 
 def wait(condition):
     return eventually("the connector has an answer", condition)
+
+
+def wait_for_step(worker, name):
+    """Waits until a task has failed with the upgrade step."""
+    step = "Set klamm.mapping=java"
+    wait(lambda: any(task["state"] == "FAILED" and step in task["trace"] for task in worker.tasks(name)))
 
 
 def login(database, url, case):

@@ -39,13 +39,11 @@ def insert(database, ids):
         database.query(f"insert into orders values ({row}, {row}.5, 3, '2025-05-05 10:00')")
 
 
-def run(folder, cluster, database, ids):
-    """Inserts rows, and returns the new keys and values of each topic."""
+def run(folder, cluster, database, ids, mapping):
+    """Inserts rows, and returns the new keys and values of each topic. `mapping` is for the source `legacy`."""
     insert(database, ids)
     all_settings = {one["name"]: one for one in connectors(cluster, database)}
-    # Afterwards only its mark says so.
-    if ids == FIRST:
-        all_settings["legacy"]["klamm.mapping"] = "legacy"
+    all_settings["legacy"]["klamm.mapping"] = mapping
 
     starts = {name: cluster.count(name) for name in all_settings}
     worker = Worker(folder, cluster, all_settings.values()).start()
@@ -74,10 +72,10 @@ def restore(folder, cluster, database):
 
 def record(folder, cluster, database):
     prepare(cluster, database)
-    fixture = {"first": run(folder, cluster, database, FIRST)}
+    fixture = {"first": run(folder, cluster, database, FIRST, "legacy")}
     fixture["offsets"] = (folder / "offsets").read_bytes().hex()
     fixture["schemas"] = sorted(http("GET", f"{cluster.registry}/schemas")[1], key=lambda version: version["id"])
-    return fixture | {"later": run(folder, cluster, database, LATER)}
+    return fixture | {"later": run(folder, cluster, database, LATER, "auto")}
 
 
 if __name__ == "__main__":

@@ -230,7 +230,7 @@ impl Schema {
     }
 
     /// Returns what Confluent's serializers mean by a payload that [`Schema::to_json`] reads as one of 309b13e5
-    /// (docs/internals/mappings.md). Whoever shows the one must also show the other.
+    /// (docs/internals/connect.md). Whoever shows the one must also show the other.
     pub fn other_reading(&self, payload: &[u8]) -> Option<String> {
         match &self.0.model {
             Model::Avro(model) => avro::other_reading(model, payload),

@@ -3,7 +3,6 @@
 //! Values reach the database only as parameters, and names only through `Dialect::quote`.
 
 mod database;
-mod legacy;
 mod mapping;
 mod rest;
 mod sink;

@@ -2,7 +2,7 @@
 
 pub use klamm_connect_api::Rest;
 
-/// The parameter that tells the sink which column to create. The legacy mapping has it in the field's schema.
+/// The parameter that tells the sink which column to create. Stored records can have it in the field's schema.
 pub const TYPE_PARAMETER: &str = "klamm.sql.type";
 pub const UNSIGNED: &str = "unsigned";
 pub const DURATION: &str = "duration";

@@ -1,10 +1,14 @@
 //! Dates and times as the databases print and read them. Numbers count from 1970.
 
+use crate::database::{Address, CALENDAR, Dialect, SqlType};
 use jiff::{
     Timestamp,
     tz::{AmbiguousOffset, Offset, TimeZone},
 };
-use klamm_connect_core::calendar::{Calendar, equivalent_time};
+use klamm_connect_core::{
+    Settings,
+    calendar::{Calendar, equivalent_time},
+};
 
 pub const SECOND: i64 = 1_000_000;
 pub const HOUR: i64 = 3600 * SECOND;
@@ -97,6 +101,48 @@ fn format_day(days: i64, time: &str, calendar: Calendar) -> String {
     format!("{year:04}-{month:02}-{day:02}{space}{time}{era}")
 }
 
+/// Converts between what a session shows and the microseconds of a field.
+#[derive(Clone)]
+pub struct Times {
+    pub dialect: Dialect,
+    pub calendar: Calendar,
+    pub zone: Zone,
+}
+
+impl Times {
+    pub fn of(settings: &Settings, address: &Address) -> Self {
+        let calendar = match settings.choice(&CALENDAR) {
+            "" | "LEGACY" => Calendar::Hybrid,
+            _ => Calendar::Gregorian,
+        };
+        Self { dialect: address.dialect, calendar, zone: address.zone().unwrap_or(Zone::UTC) }
+    }
+
+    /// True if `zone` applies to a column. Java takes MySQL's `TIMESTAMP` as the server's clock shows it.
+    pub fn is_zoned(&self, kind: SqlType) -> bool {
+        kind != SqlType::Instant || self.dialect == Dialect::MySql
+    }
+
+    pub fn to_instant(&self, kind: SqlType, shown: i64) -> i64 {
+        if !self.is_zoned(kind) {
+            return shown;
+        }
+        shown.saturating_sub(self.zone.java_offset_of_clock(shown, self.calendar))
+    }
+
+    pub fn to_shown(&self, kind: SqlType, instant: i64) -> i64 {
+        if !self.is_zoned(kind) {
+            return instant;
+        }
+        instant.saturating_add(self.zone.java_offset(instant, self.calendar))
+    }
+
+    /// How far a `TIME` is ahead of its field. Java takes it as a time of 1970-01-01.
+    pub fn time_offset(&self) -> i64 {
+        self.zone.to_local(0)
+    }
+}
+
 /// The zone of columns that have none.
 #[derive(Clone, Debug)]
 pub struct Zone(TimeZone);
@@ -121,10 +167,6 @@ impl Zone {
         let minutes = i32::from(hours.parse::<u8>().ok()?) * 60 + i32::from(minutes.parse::<u8>().ok()?);
         let seconds = if offset.starts_with('-') { -60 * minutes } else { 60 * minutes };
         Offset::from_seconds(seconds).ok().map(|offset| Self(TimeZone::fixed(offset)))
-    }
-
-    pub fn is_utc(&self) -> bool {
-        SEASONS.iter().all(|day| self.to_local(*day) == *day)
     }
 
     /// Outside of jiff's years this and its inverse use UTC.

@@ -73,14 +73,11 @@ impl Exporter {
                 [of("map"), vec![("values", self.nullable(value)?)]].concat()
             }
             Kind::Map(key, value) => {
-                let name =
-                    schema.name.as_deref().filter(|_| !self.options.quirks.generates_names).unwrap_or(ENTRY);
+                let name = schema.name.as_deref().unwrap_or(ENTRY);
                 let entry =
                     match self.define("record", name, &Kind::Struct(crate::entry(key, value).into()))? {
                         Named::New(mut members) => {
-                            let needs_mark = self.options.quirks.generates_names
-                                || name != ENTRY
-                                || members[1].1 != quote("MapEntry");
+                            let needs_mark = name != ENTRY || members[1].1 != quote("MapEntry");
                             members.extend(needs_mark.then(|| ("connect.internal.type", quote("MapEntry"))));
                             object(members)
                         }
@@ -121,8 +118,7 @@ impl Exporter {
             wanted.split('.').map(|part| names::for_avro(part, self.options)).collect::<Vec<_>>().join(".");
         let namesakes = || self.named.iter().filter(|known| known.0 == wanted);
         // Inside a namespace, no reference can name a type that has none.
-        let can_name =
-            wanted.contains('.') || (self.namespace.is_empty() && !self.options.quirks.generates_names);
+        let can_name = wanted.contains('.') || self.namespace.is_empty();
         if let Some(known) = namesakes().find(|known| known.1 == *kind && can_name) {
             return Ok(Named::Known(quote(&known.2)));
         }
@@ -182,10 +178,7 @@ impl Exporter {
             Logical::Timestamp => "timestamp-millis",
         });
         members.extend(logical.map(|word| ("logicalType", quote(word))));
-        members.extend(
-            parameters
-                .filter(|(name, _)| name.starts_with("avro") && !self.options.quirks.omits_avro_properties),
-        );
+        members.extend(parameters.filter(|(name, _)| name.starts_with("avro")));
         Ok(members)
     }
 
@@ -200,9 +193,6 @@ impl Exporter {
         Ok(match (value, &schema.kind, schema.logical()) {
             (Value::Struct(_), ..) => None,
             (Value::Map(entries), ..) if !entries.is_empty() => None,
-            (Value::Array(items), ..) if !items.is_empty() && self.options.quirks.omits_array_defaults => {
-                None
-            }
             (Value::Array(items), Kind::Array(of), _) => {
                 let items: Option<Vec<_>> =
                     items.iter().map(|item| self.literal(of, item)).collect::<Result<_, _>>()?;

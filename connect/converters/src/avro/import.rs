@@ -53,10 +53,8 @@ impl Importer<'_> {
 
         let (wire, schema) = self.plain(one, depth + 1)?;
         let mut schema = annotated(schema, one);
-        if let Some(json) =
-            one.property("connect.default").filter(|_| !self.options.quirks.omits_avro_properties)
-        {
-            schema.default = default(&schema, json, self.options);
+        if let Some(json) = one.property("connect.default") {
+            schema.default = default(&schema, json);
         }
 
         let node = node(wire, schema)?;
@@ -119,10 +117,8 @@ impl Importer<'_> {
         let mut fields = Vec::new();
         for field in own {
             let mut node = self.node(field.of, depth)?;
-            node.default = field.default.as_ref().and_then(|json| default(&node.schema, json, self.options));
-            if node.default.is_some()
-                && (!node.schema.optional || self.options.quirks.takes_registered_defaults)
-            {
+            node.default = field.default.as_ref().and_then(|json| default(&node.schema, json));
+            if node.default.is_some() && !node.schema.optional {
                 node.schema =
                     Schema { default: node.default.clone(), ..Schema::clone(&node.schema) }.shared();
             }
@@ -191,7 +187,7 @@ fn hint(logical_type: &str) -> Option<Meaning> {
     })
 }
 
-fn default(schema: &Schema, json: &Json, options: Options) -> Option<Value> {
+fn default(schema: &Schema, json: &Json) -> Option<Value> {
     match (&schema.kind, json) {
         (Kind::Bytes, _) => {
             let bytes: Vec<u8> =
@@ -201,8 +197,8 @@ fn default(schema: &Schema, json: &Json, options: Options) -> Option<Value> {
                 _ => Some(Value::Bytes(bytes.into())),
             }
         }
-        (Kind::Array(of), Json::Array(items)) if items.is_empty() || !options.quirks.omits_array_defaults => {
-            items.iter().map(|item| default(of, item, options)).collect::<Option<_>>().map(Value::Array)
+        (Kind::Array(of), Json::Array(items)) => {
+            items.iter().map(|item| default(of, item)).collect::<Option<_>>().map(Value::Array)
         }
         (Kind::Map(..), Json::Object(_)) if json.members().is_empty() => Some(Value::Map(Vec::new())),
         (kind, _) => read::scalar(kind, schema.logical(), json),

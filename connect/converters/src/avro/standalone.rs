@@ -25,14 +25,13 @@ impl Writer {
         Self::for_file(schema, FileStyle { has_metadata: true, has_enums: false })
     }
 
-    /// Takes the legacy mapping, so that new files have the names of earlier ones.
     pub fn for_file(schema: &Schema, style: FileStyle) -> Result<Self, DataError> {
         let options = Options {
             omits_metadata: !style.has_metadata,
             is_enhanced_avro: style.has_enums,
             repairs_precision: true,
             repairs_scale: true,
-            ..Options::default().legacy()
+            ..Options::default()
         };
         let text = export(schema, options)?;
         let root = import(model(&registry::parse(Format::Avro, &text)?)?, options)?;

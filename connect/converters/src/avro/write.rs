@@ -1,10 +1,7 @@
 //! From a value to Avro's binary encoding. Fields are matched by name, so the value may have another schema.
 
 use super::{Node, UNION, Wire};
-use crate::{
-    bad, fit, in_field,
-    options::{Mapping, Options},
-};
+use crate::{bad, fit, in_field, options::Options};
 use klamm_connect_core::{
     DataError, Logical, Value, java,
     logical::{Meaning, Unit},
@@ -40,9 +37,7 @@ impl Node {
     pub fn write_record(&self, value: &Value, options: Options, out: &mut Vec<u8>) -> Result<(), DataError> {
         match (&*self.wire, self.schema.logical(), value) {
             (Wire::Bytes, None, Value::Bytes(bytes)) => out.extend(bytes),
-            (Wire::Bytes, Some(Logical::Decimal { scale }), Value::Decimal(number))
-                if !options.quirks.prefixes_decimals =>
-            {
+            (Wire::Bytes, Some(Logical::Decimal { scale }), Value::Decimal(number)) => {
                 let bytes = java::decimal_bytes(number, scale)?;
                 out.extend(if options.is_java() { bytes } else { pad_decimal(&bytes) });
             }
@@ -53,24 +48,22 @@ impl Node {
 
     pub fn write(&self, value: &Value, options: Options, out: &mut Vec<u8>) -> Result<(), DataError> {
         // Only the value's own schema says that null means the default; the registered one may be another.
-        let takes_default = value.is_null()
-            && (!self.schema.optional
-                || (options.quirks.takes_registered_defaults && options.style.defaults));
+        let takes_default = value.is_null() && !self.schema.optional;
         let value = self.default.as_ref().filter(|_| takes_default).unwrap_or(value);
         let whole = || fit::whole_number(value).map_or_else(|| mismatch(value), Ok);
         match (&*self.wire, value) {
             (Wire::Null, Value::Null) => {}
             (Wire::Boolean, Value::Boolean(flag)) => out.push((*flag).into()),
             (Wire::Int, _) => long(i32::try_from(whole()?).or_else(|_| mismatch(value))?.into(), out),
-            (Wire::Long, Value::Time(_) | Value::Timestamp(_)) if options.mapping == Mapping::Auto => {
+            (Wire::Long, Value::Time(_) | Value::Timestamp(_)) if !options.is_java() => {
                 long(self.unit().count(i128::from(whole()?) * Unit::Millis.nanos())?, out);
             }
             (Wire::Long, _) => long(whole()?, out),
             (Wire::Float, _) => {
-                out.extend(fit::float(value, options).map_or_else(|| mismatch(value), Ok)?.to_le_bytes())
+                out.extend(fit::float(value).map_or_else(|| mismatch(value), Ok)?.to_le_bytes())
             }
             (Wire::Double, _) => {
-                out.extend(fit::double(value, options).map_or_else(|| mismatch(value), Ok)?.to_le_bytes())
+                out.extend(fit::double(value).map_or_else(|| mismatch(value), Ok)?.to_le_bytes())
             }
             (Wire::String, Value::String(text)) => counted(text.as_bytes(), out),
             (Wire::Bytes, Value::Bytes(bytes)) => counted(bytes, out),
@@ -109,9 +102,9 @@ impl Node {
                 pair.iter().zip([key, item]).try_for_each(|(node, part)| node.write(part, options, out))
             })?,
             (Wire::Record(nodes), Value::Struct(_) | Value::Map(_)) => {
-                fit::all_members(value, options, |name| self.schema.position(name).is_some())?;
+                fit::all_members(value, |name| self.schema.position(name).is_some())?;
                 for (at, (node, field)) in nodes.iter().zip(self.schema.fields()).enumerate() {
-                    let item = fit::field(value, at, &field.name, options.takes_own_defaults());
+                    let item = fit::field(value, at, &field.name, options.style.defaults);
                     let item = item.or(node.default.as_ref()).unwrap_or(&Value::Null);
                     node.write(item, options, out).map_err(in_field(&field.name))?;
                 }

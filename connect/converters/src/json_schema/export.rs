@@ -3,17 +3,14 @@
 
 use super::dialect;
 use crate::{
-    bad,
     json::write::{object, text},
-    legacy,
     options::Options,
 };
 use klamm_connect_core::{DataError, Field, Kind, Schema};
 use klamm_registry_formats::json::quote;
 
 pub fn export(schema: &Schema, options: Options) -> Result<String, DataError> {
-    let text = nullable(schema, None, options)?;
-    if options.quirks.sorts_text { legacy::sort_json(&text) } else { Ok(text) }
+    nullable(schema, None, options)
 }
 
 /// `index` is the position of a field.
@@ -68,9 +65,6 @@ fn required(schema: &Schema, index: Option<usize>, options: Options) -> Result<S
         Kind::Map(_, values) if word == "object" => {
             members.push(("additionalProperties", nullable(values, None, options)?))
         }
-        Kind::Map(..) if options.quirks.has_kafka_json => {
-            return bad("the legacy mapping has only maps whose keys are strings");
-        }
         Kind::Map(keys, values) => {
             let entry = [
                 ("type", quote("object")),
@@ -78,7 +72,7 @@ fn required(schema: &Schema, index: Option<usize>, options: Options) -> Result<S
             ];
             members.push(("items", object(entry)));
         }
-        Kind::Struct(fields) if options.quirks.has_kafka_json || !fields.is_empty() => {
+        Kind::Struct(fields) if !fields.is_empty() => {
             members.push(("properties", properties(fields, options)?))
         }
         _ => {}

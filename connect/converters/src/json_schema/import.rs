@@ -43,11 +43,7 @@ impl Importer {
         let mut schema = annotate(schema, |name| at.json.get(name));
 
         // A default beside the type null would replace each null.
-        if let Some(default) = at
-            .json
-            .get("default")
-            .filter(|_| !schema.optional || self.options.quirks.takes_registered_defaults)
-        {
+        if let Some(default) = at.json.get("default").filter(|_| !schema.optional) {
             schema.default = match default {
                 Json::Array(_) if self.options.is_java() => read::value(
                     Some(&schema.clone().shared()),
@@ -101,16 +97,14 @@ impl Importer {
             ("integer", _) => Kind::Int64,
             ("number", _) => Kind::Float64,
             ("string", _) => Kind::String,
-            ("array", "map") if !self.options.quirks.has_kafka_json => {
+            ("array", "map") => {
                 let entry = at.child("items")?.child("properties")?;
                 let keys = self.schema(entry.child("key")?, depth)?;
                 Kind::Map(keys.shared(), self.schema(entry.child("value")?, depth)?.shared())
             }
             ("array", _) => Kind::Array(self.schema(at.child("items")?, depth)?.shared()),
             ("object", _) if at.child("properties").is_some() => Kind::Struct(self.fields(at, depth)?),
-            ("object", "") if at.child("connect.index").is_some() && !self.options.quirks.has_kafka_json => {
-                Kind::Struct(Vec::new())
-            }
+            ("object", "") if at.child("connect.index").is_some() => Kind::Struct(Vec::new()),
             ("object", _) => {
                 let values = self.schema(at.child("additionalProperties")?, depth)?;
                 Kind::Map(Schema::of(Kind::String).shared(), values.shared())

@@ -15,9 +15,5 @@ pub const ONE_OF: &str = "io.confluent.connect.json.OneOf";
 pub const UNTYPED: &str = "klamm.untyped";
 
 pub fn dialect(options: Options) -> Dialect {
-    Dialect {
-        style: options.style,
-        is_confluent: !options.quirks.has_kafka_json,
-        has_untyped: options.keeps_untyped_as_json,
-    }
+    Dialect { style: options.style, is_confluent: true, has_untyped: options.keeps_untyped_as_json }
 }

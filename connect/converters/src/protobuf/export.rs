@@ -26,15 +26,11 @@ pub fn export(schema: &Schema, options: Options) -> Result<String, DataError> {
 
     let name = schema.name.as_deref().unwrap_or("ConnectDefault1");
     let mut parts: Vec<_> = name.split('.').map(|part| for_protobuf(part, options)).collect();
-    let count = usize::from(options.quirks.generates_names || schema.name.is_none());
+    let count = usize::from(schema.name.is_none());
     let mut exporter = Exporter { options, imports: Vec::new(), count };
     let message = exporter.message(&parts.pop().unwrap_or_default(), fields)?;
 
-    if options.quirks.sorts_text {
-        exporter.imports.sort_unstable();
-    } else {
-        exporter.imports.sort_by_key(|file| *file == META);
-    }
+    exporter.imports.sort_by_key(|file| *file == META);
     let package = if parts.is_empty() { String::new() } else { format!("package {};\n", parts.join(".")) };
     let imports: String = exporter.imports.iter().map(|file| format!("import \"{file}.proto\";\n")).collect();
     Ok(format!("syntax = \"proto3\";\n{package}{imports}{message}"))
@@ -112,11 +108,7 @@ impl Exporter {
 
     /// Returns the name of the message for a struct or a map.
     fn name(&mut self, schema: &Schema, field: &str) -> String {
-        let own = schema
-            .name
-            .as_deref()
-            .and_then(|name| name.rsplit('.').next())
-            .filter(|_| !self.options.quirks.generates_names);
+        let own = schema.name.as_deref().and_then(|name| name.rsplit('.').next());
         self.count += usize::from(own.is_none());
         let name = own
             .map_or_else(|| format!("ConnectDefault{}", self.count), |own| for_protobuf(own, self.options));

@@ -8,7 +8,7 @@ use prost_reflect::{FieldDescriptor, Kind as Type, MessageDescriptor};
 
 pub fn import(message: &MessageDescriptor, options: Options) -> Result<SchemaRef, DataError> {
     let mut importer = Importer { options, open: Vec::new(), budget: TYPES_MAX };
-    match wrapped(message).filter(|_| !options.keeps_wrappers && !options.quirks.reads_raw_protobuf) {
+    match wrapped(message).filter(|_| !options.keeps_wrappers) {
         Some(inner) => importer.item(&inner).map(Schema::shared),
         None => importer.message(message).map(Schema::shared),
     }

@@ -3,7 +3,8 @@
 use super::{oneofs, plain_fields, wrapped};
 use crate::{bad, in_field, options::Options};
 use klamm_connect_core::{
-    DataError, Distortion, Distortions, Field, Kind, Logical, SchemaRef, Struct, Value, java,
+    DataError, Distortion, Distortions, Field, Kind, Logical, SchemaRef, Struct, Value, calendar::Calendar,
+    java,
 };
 use prost_reflect::{DynamicMessage, FieldDescriptor, Kind as Type, ReflectMessage, Value as Proto};
 use std::collections::BTreeMap;
@@ -20,7 +21,7 @@ pub fn message(
 ) -> Result<Value, DataError> {
     let descriptor = message.descriptor();
     if let Some(kind) = schema.logical() {
-        return fitting(logical(kind, message, options, found));
+        return fitting(logical(kind, message, found));
     }
     if let Some(only) = wrapped(&descriptor).filter(|_| schema.fields().is_empty()) {
         return field(message, &only, schema, options, found);
@@ -117,11 +118,11 @@ fn item(
     found.add_if(matches!(one, Proto::U64(number) if number.cast_signed() < 0), Distortion::Overflow);
     match one {
         Proto::Message(inner) => message(inner, schema, options, found),
-        _ => fitting(scalar(one, of, schema, options)),
+        _ => fitting(scalar(one, of, schema)),
     }
 }
 
-fn scalar(one: &Proto, of: &FieldDescriptor, schema: &SchemaRef, options: Options) -> Option<Value> {
+fn scalar(one: &Proto, of: &FieldDescriptor, schema: &SchemaRef) -> Option<Value> {
     Some(match (one, &schema.kind) {
         (Proto::Bool(flag), _) => Value::Boolean(*flag),
         (Proto::I32(number), Kind::Int8) => Value::Int8((*number).try_into().ok()?),
@@ -136,19 +137,13 @@ fn scalar(one: &Proto, of: &FieldDescriptor, schema: &SchemaRef, options: Option
         (Proto::Bytes(bytes), _) => Value::Bytes(bytes.clone()),
         (Proto::EnumNumber(number), _) => Value::String(match of.kind().as_enum()?.get_value(*number) {
             Some(symbol) => symbol.name().to_owned(),
-            None if options.quirks.reads_raw_protobuf => number.to_string(),
             None => format!("UNKNOWN_ENUM_VALUE_{}_{number}", of.kind().as_enum()?.name()),
         }),
         (Proto::Message(_) | Proto::List(_) | Proto::Map(_), _) => return None,
     })
 }
 
-fn logical(
-    kind: Logical,
-    message: &DynamicMessage,
-    options: Options,
-    found: &mut Distortions,
-) -> Option<Value> {
+fn logical(kind: Logical, message: &DynamicMessage, found: &mut Distortions) -> Option<Value> {
     let int = |number: u32| message.get_field_by_number(number)?.as_i32();
     Some(match kind {
         Logical::Decimal { .. } => match &message.get_field_by_number(1)?.as_bytes()?[..] {
@@ -157,7 +152,7 @@ fn logical(
         },
         Logical::Date => {
             let days =
-                options.calendar().days(int(1)?.into(), int(2)?.try_into().ok()?, int(3)?.try_into().ok()?);
+                Calendar::Hybrid.days(int(1)?.into(), int(2)?.try_into().ok()?, int(3)?.try_into().ok()?);
             Value::Date(days?.try_into().ok()?)
         }
         Logical::Time => {

@@ -2,7 +2,7 @@
 
 use super::{DATE, DECIMAL, TIME, TIMESTAMP, oneofs, wrapped};
 use crate::{bad, fit, in_field, names, options::Options};
-use klamm_connect_core::{DataError, Distortion, Distortions, Value, java};
+use klamm_connect_core::{DataError, Distortion, Distortions, Value, calendar::Calendar, java};
 use prost_reflect::{DynamicMessage, FieldDescriptor, Kind, MessageDescriptor, Value as Proto};
 
 fn fitting<T>(value: Option<T>) -> Result<T, DataError> {
@@ -16,7 +16,7 @@ pub fn message(
     distortions: &mut Distortions,
 ) -> Result<DynamicMessage, DataError> {
     let mut message = DynamicMessage::new(descriptor.clone());
-    if let Some(parts) = logical(descriptor.full_name(), value, options) {
+    if let Some(parts) = logical(descriptor.full_name(), value) {
         for (number, part) in (1..).zip(parts) {
             fitting(message.try_set_field_by_number(number, part).ok())?;
         }
@@ -27,7 +27,7 @@ pub fn message(
     let unions: Vec<_> = oneofs(&descriptor, options)
         .filter_map(|(name, oneof)| Some((oneof, value.field(&name)?, name)))
         .collect();
-    fit::all_members(value, options, |name| {
+    fit::all_members(value, |name| {
         descriptor.get_field_by_name(name).is_some() || unions.iter().any(|union| union.2 == name)
     })?;
     if let Value::Struct(members) = value {
@@ -41,7 +41,7 @@ pub fn message(
         }
     }
     for (oneof, members, _) in &unions {
-        fit::all_members(members, options, |name| oneof.fields().any(|one| one.name() == name))?;
+        fit::all_members(members, |name| oneof.fields().any(|one| one.name() == name))?;
     }
 
     for (at, one) in descriptor.fields().enumerate() {
@@ -49,12 +49,12 @@ pub fn message(
         let found = if is_wrapper {
             Some(value)
         } else {
-            fit::field(union.map_or(value, |union| union.1), at, one.name(), options.takes_own_defaults())
+            fit::field(union.map_or(value, |union| union.1), at, one.name(), options.style.defaults)
         };
         let has_rival =
             one.containing_oneof().is_some_and(|oneof| oneof.fields().any(|other| message.has_field(&other)));
         match found.filter(|found| !found.is_null()) {
-            Some(_) if has_rival && !options.quirks.is_lossy => {
+            Some(_) if has_rival => {
                 return bad(format!("field {}: another field of its oneof has a value too", one.name()));
             }
             Some(found) => fitting(
@@ -131,11 +131,9 @@ fn item(
         (Kind::Uint64 | Kind::Fixed64, Value::Decimal(number)) => {
             java::decimal(number).parse().ok().map(Proto::U64)
         }
-        (Kind::Uint64 | Kind::Fixed64, _) => whole
-            .filter(|one| *one >= 0 || options.quirks.is_lossy)
-            .map(|one| Proto::U64(one.cast_unsigned())),
-        (Kind::Float, _) => fit::float(value, options).map(Proto::F32),
-        (Kind::Double, _) => fit::double(value, options).map(Proto::F64),
+        (Kind::Uint64 | Kind::Fixed64, _) => whole.and_then(|one| one.try_into().ok()).map(Proto::U64),
+        (Kind::Float, _) => fit::float(value).map(Proto::F32),
+        (Kind::Double, _) => fit::double(value).map(Proto::F64),
         (Kind::String, Value::String(text)) => Some(Proto::String(text.clone())),
         (Kind::Bytes, Value::Bytes(bytes)) => Some(Proto::Bytes(bytes.clone())),
         (Kind::Enum(symbols), Value::String(text)) => symbols
@@ -149,7 +147,7 @@ fn item(
 }
 
 /// The fields of the message for a decimal or a time.
-fn logical(name: &str, value: &Value, options: Options) -> Option<Vec<Proto>> {
+fn logical(name: &str, value: &Value) -> Option<Vec<Proto>> {
     Some(match (name, value) {
         (DECIMAL, Value::Decimal(number)) => {
             let scale = number.fractional_digit_count().try_into().ok()?;
@@ -157,7 +155,7 @@ fn logical(name: &str, value: &Value, options: Options) -> Option<Vec<Proto>> {
             vec![Proto::Bytes(bytes.into()), Proto::U32(number.digits() as u32), Proto::I32(scale)]
         }
         (DATE, Value::Date(days)) => {
-            let (year, month, day) = options.calendar().year_month_day((*days).into());
+            let (year, month, day) = Calendar::Hybrid.year_month_day((*days).into());
             [year.try_into().ok()?, month.into(), day.into()].map(Proto::I32).into()
         }
         (TIME, Value::Time(millis)) => {

@@ -5,7 +5,7 @@ use super::{
     settings::{self, LOGIN, SUBJECT_PREFIX, TOKEN, URL},
     transport::{Confined, Verified},
 };
-use crate::options::{Mapping, Options};
+use crate::options::Options;
 use klamm_auth::registry_login;
 use klamm_connect_api::{Error, Result, Surroundings};
 use klamm_connect_core::{Data, DataError, Distortions, Problem, Settings};
@@ -161,12 +161,7 @@ impl Registered {
 
         let options = self.options;
         let codec = self.codec(topic, part, framed.id).await?;
-        let payload = framed.payload();
-
-        if options.mapping == Mapping::Auto {
-            codec.check_length(topic, &payload, surroundings.is_foreign)?;
-        }
-        codec.read(&payload, options, found)
+        codec.read(&framed.payload(), options, found)
     }
 
     /// An unknown id is the fault of the record only in a registry that knows the topic. Another one is the wrong

@@ -1,6 +1,10 @@
 //! One registered schema, ready for records.
 
-use crate::{avro, bad, json, json_schema, legacy::Lengths, options::Options, protobuf, refused};
+use crate::{
+    avro, bad, json, json_schema,
+    options::{Mapping, Options},
+    protobuf, refused,
+};
 use klamm_connect_api::{Error, Result};
 use klamm_connect_core::{Data, DataError, Distortions, SchemaRef};
 use klamm_registry_client::{Definition, Unreadable};
@@ -12,7 +16,6 @@ pub struct Codec {
     types: Types,
     /// The schema has rules of a data contract, which can demand that fields are encrypted.
     pub has_rules: bool,
-    lengths: Lengths,
 }
 
 /// The schema in Connect's model.
@@ -39,7 +42,7 @@ impl Codec {
         let lists = definition.rule_set.iter().flat_map(|set| [&set["domainRules"], &set["encodingRules"]]);
         let has_rules =
             lists.filter_map(|list| list.as_array()).flatten().any(|rule| rule["disabled"] != true);
-        Ok(Self { schema: parsed.ok(), types, has_rules, lengths: Lengths::default() })
+        Ok(Self { schema: parsed.ok(), types, has_rules })
     }
 
     /// Protobuf has one schema for each message.
@@ -51,21 +54,26 @@ impl Codec {
         }
     }
 
-    pub fn check_length(&mut self, topic: &str, payload: &[u8], is_foreign: bool) -> Result<()> {
-        self.lengths.check(self.schema.as_ref(), topic, payload, is_foreign)
-    }
-
     pub fn read(&mut self, payload: &[u8], options: Options, found: &mut Distortions) -> Result<Data> {
         self.check(payload, options)?;
         match (&mut self.types, self.schema.as_ref().map(Schema::reader)) {
             (Types::Avro(root), Some(Reader::Avro(model))) => {
+                // Confluent writes one in 256 of its decimals with bytes that look like a length.
+                if options.mapping == Mapping::Auto
+                    && self.schema.as_ref().is_some_and(|schema| schema.other_reading(payload).is_some())
+                {
+                    return Err(Error::Fatal(
+                        "the record is one decimal whose first byte can be a length or a digit; set the converter's \
+                         klamm.mapping=java if Confluent's serializers write this topic, else legacy"
+                            .to_owned(),
+                    ));
+                }
+
                 match avro::read(model, root, payload, options, found) {
-                    Err(error) if error.fault() == Fault::Ambiguous && !options.quirks.prefixes_decimals => {
-                        Err(Error::Fatal(format!(
-                            "{error}; set the converter's klamm.mapping=java if Confluent's serializers write \
+                    Err(error) if error.fault() == Fault::Ambiguous => Err(Error::Fatal(format!(
+                        "{error}; set the converter's klamm.mapping=java if Confluent's serializers write \
                              this topic"
-                        )))
-                    }
+                    ))),
                     result => Ok(Data::new(&root.schema, result.map_err(refused)?)),
                 }
             }
@@ -117,7 +125,6 @@ impl Codec {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::options::Mapping;
     use klamm_connect_core::{Value, java};
 
     fn codec(format: Format, text: &str) -> Codec {
@@ -126,7 +133,7 @@ mod tests {
     }
 
     #[test]
-    fn a_record_of_bytes_has_no_length_unless_it_is_a_legacy_decimal() {
+    fn a_record_of_bytes_has_no_length() {
         let decimal = r#"{"type":"bytes","logicalType":"decimal","precision":9,"scale":2}"#;
         let number = java::decimal_from_bytes(&[2, 7], 2).unwrap();
         let auto = Options::default();
@@ -134,7 +141,6 @@ mod tests {
             (auto, r#""bytes""#, &[0xff; 200][..], &Value::Bytes(vec![0xff; 200].into())),
             (auto, decimal, &[0, 2, 7], &number),
             (Options { mapping: Mapping::Java, ..auto }, decimal, &[2, 7], &number),
-            (auto.legacy(), decimal, &[4, 2, 7], &number),
         ] {
             let mut codec = codec(Format::Avro, schema);
             let data = codec.read(payload, options, &mut Distortions::default()).unwrap();
@@ -144,6 +150,22 @@ mod tests {
             codec.write(&data, options, &mut written, &mut Distortions::default()).unwrap();
             assert_eq!(&written[1..], payload);
         }
+    }
+
+    #[test]
+    fn only_the_setting_says_whether_a_decimal_has_a_length() {
+        let mut codec =
+            codec(Format::Avro, r#"{"type":"bytes","logicalType":"decimal","precision":9,"scale":2}"#);
+        let mut read = |mapping| {
+            let options = Options { mapping, ..Options::default() };
+            codec
+                .read(&[2, 7], options, &mut Distortions::default())
+                .map(|data| java::text(&data.value).to_string())
+        };
+
+        assert_eq!(read(Mapping::Java).unwrap(), "5.19");
+        assert_eq!(read(Mapping::WithLength).unwrap(), "0.07");
+        assert!(matches!(read(Mapping::Auto), Err(Error::Fatal(why)) if why.contains("klamm.mapping=java")));
     }
 
     #[test]

@@ -1,23 +1,20 @@
 //! Chooses the subject and the schema with which a record is written.
 //!
-//! The id of a key's schema is part of its bytes, and so chooses its partition. Confluent's converters and release
-//! 309b13e5 register different texts for many schemas. Without `klamm.mapping` the subject decides between them
-//! (docs/internals/mappings.md):
+//! Confluent's text gives PostgreSQL's plain `numeric` a precision that Avro forbids, so without `klamm.mapping` there
+//! is a valid text too. The id of a key's schema is part of its bytes, and so chooses its partition. Therefore:
 //!
 //! 1. Of the texts that the subject has, the later version counts.
-//! 2. If it has neither, Confluent's is registered.
-//! 3. If the subject refuses that as incompatible, the legacy text is registered.
-//!
-//! Both give PostgreSQL's plain `numeric` a precision that Avro forbids. A valid text then precedes them.
+//! 2. If it has neither, the valid one is registered.
+//! 3. If the subject refuses that as incompatible, Confluent's is registered.
 
 use super::settings::{self, REGISTERS, Selection, Source, Strategy};
 use super::{Registered, client::classify};
 use crate::options::{Mapping, Options};
-use crate::{avro, bad, fit, json_schema, legacy, protobuf};
+use crate::{avro, bad, fit, json_schema, protobuf};
 use async_trait::async_trait;
 use bytes::Bytes;
 use klamm_connect_api::{Converter, Error, Result, Surroundings};
-use klamm_connect_core::{Data, DataError, Distortion, Distortions, Logical, Problem, SchemaRef, Settings};
+use klamm_connect_core::{Data, DataError, Distortion, Distortions, Problem, SchemaRef, Settings};
 use klamm_registry_client::{Definition, LATEST};
 use klamm_registry_formats::framing::{self, Part, SchemaId};
 use klamm_registry_formats::{Format, Schema};
@@ -31,36 +28,17 @@ pub struct RegistryConverter {
     part: Part,
     selection: Selection,
     client: Registered,
-    /// For each topic and schema.
-    choices: HashMap<String, Vec<(Option<SchemaRef>, Choice)>>,
+    /// The id for each topic and schema.
+    choices: HashMap<String, Vec<(Option<SchemaRef>, i32)>>,
     choice_count: usize,
     emptied: Instant,
     reports_nulls: bool,
     distortions: Distortions,
 }
 
-#[derive(Clone, Copy)]
-struct Choice {
-    id: i32,
-    /// Release 309b13e5 may have written such records with this id.
-    may_be_legacy: bool,
-}
-
-/// A text for the schema of a record.
-struct Candidate {
-    parsed: Schema,
-    may_be_legacy: bool,
-}
-
-impl Candidate {
-    fn definition(&self) -> Definition {
-        let schema_type = (self.parsed.format() != Format::Avro).then(|| self.parsed.format().to_string());
-        Definition { schema: self.parsed.text().to_owned(), schema_type, ..Definition::default() }
-    }
-
-    fn with_id(&self, id: i32) -> Choice {
-        Choice { id, may_be_legacy: self.may_be_legacy }
-    }
+fn definition(parsed: &Schema) -> Definition {
+    let schema_type = (parsed.format() != Format::Avro).then(|| parsed.format().to_string());
+    Definition { schema: parsed.text().to_owned(), schema_type, ..Definition::default() }
 }
 
 impl RegistryConverter {
@@ -79,7 +57,7 @@ impl RegistryConverter {
         })
     }
 
-    async fn choice(&mut self, topic: &str, schema: &Option<SchemaRef>) -> Result<Choice> {
+    async fn choice(&mut self, topic: &str, schema: &Option<SchemaRef>) -> Result<i32> {
         if self.choice_count >= CHOICES_MAX
             || self.selection.lifetime.is_some_and(|time| self.emptied.elapsed() >= time)
         {
@@ -96,21 +74,21 @@ impl RegistryConverter {
         }
 
         let choice = self.ask(topic, schema.as_ref()).await?;
-        if self.is_ambiguous_key(schema.as_ref()) {
-            tracing::warn!(
-                topic,
-                "a key that is one decimal gets a length, which Confluent's deserializers misread; \
-                 set key.converter.klamm.mapping to java or legacy"
-            );
-        }
         self.choices.entry(topic.to_owned()).or_default().push((schema.clone(), choice));
         self.choice_count += 1;
         Ok(choice)
     }
 
-    async fn ask(&mut self, topic: &str, schema: Option<&SchemaRef>) -> Result<Choice> {
+    async fn ask(&mut self, topic: &str, schema: Option<&SchemaRef>) -> Result<i32> {
+        if self.client.options.mapping == Mapping::WithLength {
+            return Err(Error::Fatal(format!(
+                "with klamm.mapping=legacy a converter only reads. Set {}.converter.klamm.mapping=java. Keys can then \
+                 change, so give a compacted topic a new name",
+                self.part.name()
+            )));
+        }
         if let Source::Id(id) = self.selection.source {
-            return Ok(Choice { id, may_be_legacy: true });
+            return Ok(id);
         }
 
         let subject = self.subject(topic, schema)?;
@@ -122,18 +100,13 @@ impl RegistryConverter {
         };
         if self.selection.source == Source::Latest {
             let latest = self.client.registry.version(&subject, LATEST).await.map_err(classify)?;
-            return Ok(Choice { id: latest.ok_or_else(absent)?.id, may_be_legacy: true });
+            return Ok(latest.ok_or_else(absent)?.id);
         }
 
         let candidates = self.candidates(schema)?;
         match self.find(&subject, &candidates).await.map_err(classify)? {
             Some(choice) => Ok(choice),
             None if self.selection.source == Source::LookUp => Err(absent()),
-            None if self.is_ambiguous_key(schema) => Err(Error::Fatal(
-                "a key that is one decimal has two encodings in Avro; set key.converter.klamm.mapping=java, \
-                 or legacy if Klamm has written such keys before"
-                    .to_owned(),
-            )),
             None => {
                 let registered = self.register(&subject, &candidates).await;
                 registered.map_err(|error| classify(error).during(format_args!("subject {subject}")))
@@ -141,81 +114,56 @@ impl RegistryConverter {
         }
     }
 
-    /// Both mappings have the same text for such a key, and other bytes.
-    fn is_ambiguous_key(&self, schema: Option<&SchemaRef>) -> bool {
-        (self.format, self.part, self.client.options.mapping) == (Format::Avro, Part::Key, Mapping::Auto)
-            && schema
-                .is_some_and(|one| !one.optional && matches!(one.logical(), Some(Logical::Decimal { .. })))
-    }
-
-    fn candidates(&self, schema: Option<&SchemaRef>) -> Result<Vec<Candidate>, DataError> {
+    /// Returns one or two texts, with Confluent's last.
+    fn candidates(&self, schema: Option<&SchemaRef>) -> Result<Vec<Schema>, DataError> {
         let options = self.client.options;
-        let mut candidates = self.candidates_of_mappings(schema)?;
+        let mut candidates = vec![self.export(schema, options)?];
 
         if (self.format, options.mapping) == (Format::Avro, Mapping::Auto)
-            && let Ok(parsed) = self.export(schema, Options { repairs_precision: true, ..options })
-            && parsed.text() != candidates[0].parsed.text()
+            && let Ok(valid) = self.export(schema, Options { repairs_precision: true, ..options })
+            && valid.text() != candidates[0].text()
         {
-            candidates.insert(0, Candidate { parsed, may_be_legacy: candidates[0].may_be_legacy });
+            candidates.insert(0, valid);
         }
         Ok(candidates)
-    }
-
-    /// Returns one or two, with Confluent's first.
-    fn candidates_of_mappings(&self, schema: Option<&SchemaRef>) -> Result<Vec<Candidate>, DataError> {
-        let options = self.client.options;
-        let own = self.export(schema, options).map(|parsed| Candidate { parsed, may_be_legacy: false });
-        let rival = legacy::rival(options, self.part).map(|rival| self.export(schema, rival));
-
-        let Some(Ok(parsed)) = rival else { return Ok(vec![own?]) };
-        let own = own.ok().filter(|own| own.parsed.text() != parsed.text());
-        Ok(own.into_iter().chain([Candidate { parsed, may_be_legacy: true }]).collect())
     }
 
     async fn find(
         &mut self,
         subject: &str,
-        candidates: &[Candidate],
-    ) -> Result<Option<Choice>, klamm_registry_client::Error> {
+        candidates: &[Schema],
+    ) -> Result<Option<i32>, klamm_registry_client::Error> {
         let mut found = Vec::new();
         for candidate in candidates {
-            let version = self
-                .client
-                .registry
-                .find(subject, &candidate.definition(), self.selection.normalizes)
-                .await?;
-            found.extend(version.map(|version| (candidate, version)));
+            let version =
+                self.client.registry.find(subject, &definition(candidate), self.selection.normalizes).await?;
+            found.extend(version);
         }
-
-        // A registry can answer both texts with one version. The stored text then shows who has registered it.
-        let best = found
-            .into_iter()
-            .max_by_key(|(one, stored)| (stored.version, stored.definition.schema == one.parsed.text()));
-        if let Some((candidate, version)) = best {
-            return Ok(Some(candidate.with_id(version.id)));
+        if let Some(later) = found.iter().max_by_key(|stored| stored.version) {
+            return Ok(Some(later.id));
         }
 
         // Other registries tell spellings of one schema apart, such as relative and full names in Protobuf.
         let Some(latest) = self.client.registry.version(subject, LATEST).await? else { return Ok(None) };
         let Ok(stored) = latest.definition.parse(&Default::default()) else { return Ok(None) };
-        Ok(candidates.iter().find(|one| one.parsed.text() == stored.text()).map(|one| one.with_id(latest.id)))
+        Ok(candidates.iter().any(|one| one.text() == stored.text()).then_some(latest.id))
     }
 
     async fn register(
         &mut self,
         subject: &str,
-        mut candidates: &[Candidate],
-    ) -> Result<Choice, klamm_registry_client::Error> {
+        mut candidates: &[Schema],
+    ) -> Result<i32, klamm_registry_client::Error> {
         loop {
             let candidate = candidates.split_off_first().expect("the last one ends the loop");
             match self
                 .client
                 .registry
-                .register(subject, candidate.definition(), None, self.selection.normalizes)
+                .register(subject, definition(candidate), None, self.selection.normalizes)
                 .await
             {
                 Err(error) if error.is_incompatible() && !candidates.is_empty() => {}
-                answer => return Ok(candidate.with_id(answer?.id)),
+                answer => return Ok(answer?.id),
             }
         }
     }
@@ -243,7 +191,6 @@ impl RegistryConverter {
         }
     }
 
-    /// The mappings can spell a name differently. The last candidate keeps a connector on its subject.
     fn record_name(&self, schema: Option<&SchemaRef>) -> Result<String, DataError> {
         if let (Format::Protobuf, Some((name, _))) =
             (self.format, schema.and_then(|one| protobuf::wrapper(one)))
@@ -252,7 +199,7 @@ impl RegistryConverter {
         }
 
         let required = schema.map(|schema| schema.as_ref().clone().optional(false).shared());
-        let name = self.candidates(required.as_ref())?.pop().and_then(|last| last.parsed.record_name());
+        let name = self.export(required.as_ref(), self.client.options)?.record_name();
         name.map_or_else(|| bad("the strategy of subjects needs a struct with a name"), Ok)
     }
 }
@@ -270,22 +217,20 @@ impl Converter for RegistryConverter {
             return Ok(None);
         }
 
-        let Choice { id, may_be_legacy } = self.choice(topic, &data.schema).await?;
+        let id = self.choice(topic, &data.schema).await?;
         let options = self.client.options;
-        let written =
-            if may_be_legacy { legacy::continued(options, self.format, self.part) } else { options };
 
         let codec = match self.client.codec("", self.part, SchemaId::Id(id)).await {
             // The settings or the registry have chosen this id, and not the record.
             Err(Error::Data(DataError(cause))) => return Err(Error::Fatal(cause)),
             found => found?,
         };
-        if codec.has_rules && !options.quirks.ignores_java_features {
+        if codec.has_rules {
             return Err(Error::Fatal(format!("the schema {id} has rules, which only Java's worker applies")));
         }
 
         let mut out = framing::write(id, &[]);
-        codec.write(data, written, &mut out, &mut self.distortions)?;
+        codec.write(data, options, &mut out, &mut self.distortions)?;
 
         if let (Format::Avro, Source::Latest | Source::Id(_)) = (self.format, &self.selection.source)
             && let Some(registered) = codec.root()
@@ -296,7 +241,7 @@ impl Converter for RegistryConverter {
     }
 
     async fn decode(&mut self, topic: &str, bytes: Option<&Bytes>) -> Result<Data> {
-        self.decode_fetched(topic, bytes, Surroundings { header: &|_| None, is_foreign: false }).await
+        self.decode_fetched(topic, bytes, Surroundings { header: &|_| None }).await
     }
 
     async fn decode_fetched(

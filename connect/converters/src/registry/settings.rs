@@ -9,7 +9,7 @@ use std::time::Duration;
 pub const MAPPING: Key = Key::optional(
     "klamm.mapping",
     Type::Choice(&["java", "legacy"]),
-    "Exactly Confluent's types and bytes, or those of early versions of Klamm.",
+    "Exactly Confluent's types and bytes. With legacy, a sink reads a whole Avro decimal with its length.",
 );
 pub const URL: Key = Key::required(
     "schema.registry.url",
@@ -228,10 +228,7 @@ pub fn java_only(settings: &Settings) -> Vec<Problem> {
         let Some((_, usual)) = JAVA_ONLY.iter().find(|(entry, _)| matches(name, entry)) else { continue };
         let word = value.trim().rsplit('.').next().unwrap_or_default();
         if !usual.iter().any(|one| one.eq_ignore_ascii_case(word)) {
-            problems.push(match options(settings).quirks.ignores_java_features {
-                true => Problem::warning(name, "has no effect with klamm.mapping=legacy"),
-                false => Problem::needs_java(name),
-            });
+            problems.push(Problem::needs_java(name));
         }
     }
 
@@ -269,7 +266,7 @@ pub fn options(settings: &Settings) -> Options {
     };
     match settings.choice(&MAPPING) {
         "java" => Options { mapping: Mapping::Java, ..options },
-        "legacy" => options.legacy(),
+        "legacy" => Options { mapping: Mapping::WithLength, ..options },
         _ => options,
     }
 }

@@ -2,7 +2,6 @@
 
 mod connectors;
 mod offsets;
-mod stamp;
 mod topic;
 
 pub use connectors::copy_connectors;

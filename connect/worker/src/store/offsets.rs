@@ -2,7 +2,6 @@
 
 use super::{InternalTopic, Store};
 use klamm_connect_api::{Error, Position, Result, SourceOffsets, async_trait};
-use klamm_connect_core::Properties;
 use klamm_connect_state::{SourceOffsetTable, decode_offset_file, encode_offset_file};
 use parking_lot::Mutex;
 use std::{
@@ -17,32 +16,14 @@ pub struct OffsetStore {
     pub table: Store<SourceOffsetTable>,
     /// A standalone worker has it. Its lock is held from the copy of the table to the end of the write.
     file: Option<Mutex<PathBuf>>,
-    /// The connectors that 309b13e5 has run natively. `klamm up` lists them beside the file
-    /// (docs/internals/mappings.md).
-    pub(super) earlier: Vec<String>,
-    pub(super) is_new: OnceLock<bool>,
     has_read_file: OnceLock<bool>,
 }
 
 impl OffsetStore {
     pub fn new(topic: Option<InternalTopic>, file: Option<&str>) -> Self {
         let path = file.map(|file| fs::canonicalize(file).unwrap_or_else(|_| file.into()));
-        let listed = file.and_then(|file| fs::read(format!("{file}.earlier")).ok()).unwrap_or_default();
-        let earlier = serde_json::from_slice(&listed).unwrap_or_default();
 
-        Self {
-            file: path.map(Mutex::new),
-            table: Store::new(topic),
-            earlier,
-            is_new: OnceLock::new(),
-            has_read_file: OnceLock::new(),
-        }
-    }
-
-    /// Stands in for the task that a group of 309b13e5 would have stored.
-    pub fn earlier_task(&self, connector: &str) -> Option<Arc<Properties>> {
-        let is_listed = self.earlier.iter().any(|name| name == connector);
-        is_listed.then(|| Arc::new(Properties::from([("task.class".to_owned(), "klamm.0".to_owned())])))
+        Self { file: path.map(Mutex::new), table: Store::new(topic), has_read_file: OnceLock::new() }
     }
 
     /// Says why a worker could not keep its offsets in a file. It changes nothing.

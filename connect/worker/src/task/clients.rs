@@ -40,19 +40,10 @@ pub struct Chunk {
     pub records: Box<dyn Iterator<Item = Result<Record>> + Send>,
     /// Each leader epoch in it, after its first offset.
     pub epochs: Vec<(i64, i32)>,
-    /// The offsets of its batches that have no producer id, or a transaction, in ascending order.
-    pub foreign: Vec<Range<i64>>,
     pub next: i64,
     pub high_watermark: i64,
     /// The log does not have the offset. The partition must be assigned again.
     pub is_out_of_range: bool,
-}
-
-impl Chunk {
-    pub fn is_foreign(&self, offset: i64) -> bool {
-        let position = self.foreign.partition_point(|batch| batch.end <= offset);
-        self.foreign.get(position).is_some_and(|batch| batch.contains(&offset))
-    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -12,8 +12,8 @@ use crate::{
     worker::{Resolved, Worker},
 };
 use klamm_connect_api::{
-    AbortWatch, Bookmark, COMMIT_MARK, Error, INSTANCE_MARK, LogId, MemoryShare, Offsets, Result,
-    TopicPartition, async_trait, is_foreign,
+    AbortWatch, Bookmark, COMMIT_MARK, Error, LogId, MemoryShare, Offsets, Result, TopicPartition,
+    async_trait,
 };
 use klamm_protocol::ErrorCode;
 use klamm_sdk::{Cluster, Commit, GroupMember, PartitionKey, Reader, ReaderSettings};
@@ -32,15 +32,13 @@ pub struct Member {
     topics: Topics,
     member: GroupMember,
     heartbeat: Option<Heartbeat>,
-    /// The id of a predecessor in 309b13e5, until the predecessors are evicted.
-    earlier_instance: Option<Str>,
+    has_evicted: bool,
     is_joining: bool,
     reader: Reader,
     aborts: Option<AbortWatch>,
     memory: MemoryShare,
     /// Two chunks like the last would exceed that share. A broker sends a whole batch, however small the fetch is.
     is_full: bool,
-    note: Option<&'static str>,
 }
 
 fn key((topic, index): &TopicPartition) -> PartitionKey {
@@ -51,15 +49,14 @@ fn partition((topic, index): &PartitionKey) -> TopicPartition {
     (topic.into(), index.0)
 }
 
-fn encode(Bookmark { log, offset, leader_epoch }: &Bookmark, note: Option<&str>) -> Commit {
-    let note = note.map(|word| format!("{word} ")).unwrap_or_default();
+fn encode(Bookmark { log, offset, leader_epoch }: &Bookmark) -> Commit {
     let generation =
         log.generation.filter(|time| *time != 0).map(|time| format!("@{time} ")).unwrap_or_default();
 
     Commit {
         offset: Offset(*offset),
         leader_epoch: leader_epoch.map_or(LeaderEpoch::NONE, LeaderEpoch),
-        metadata: format!("{note}{generation}{COMMIT_MARK}{}:{}", log.topic, log.cluster).into(),
+        metadata: format!("{generation}{COMMIT_MARK}{}:{}", log.topic, log.cluster).into(),
     }
 }
 
@@ -82,24 +79,22 @@ fn decode(commit: &Commit, present: &LogId) -> Bookmark {
 }
 
 /// A task has the same id on each worker of a group, so it replaces its predecessor without waiting for it.
-/// It lacks [`INSTANCE_MARK`], like the id that 309b13e5 took.
 fn instance_id(Run { worker, job, .. }: &Run) -> String {
     let owner = worker.settings.group().unwrap_or(&worker.id);
     let owner = owner.replace(|letter: char| !letter.is_ascii_alphanumeric(), "-");
     let name =
         job.connector.bytes().fold(0_u32, |hash, byte| hash.wrapping_mul(31).wrapping_add(byte.into()));
 
-    format!("{owner:.200}-{name:08x}-{}", job.task.unwrap_or_default())
+    format!("{owner:.200}-{name:08x}-{}.klamm", job.task.unwrap_or_default())
 }
 
 impl Member {
     pub fn new(run: &Run, Resolved { plugin, settings: connector, context }: &Resolved) -> Result<Self> {
         let settings = ConsumerSettings::of(&run.worker.client_settings(connector, clients::CONSUMER));
         let group = run.worker.group_of(&run.job.connector, connector);
-        let instance = instance_id(run);
         let member = GroupMember::new(&context.cluster, group, Vec::new())
             .with_timeouts(settings.session_timeout, settings.poll_interval)
-            .with_instance(format!("{instance}{INSTANCE_MARK}").into());
+            .with_instance(instance_id(run).into());
         let reading = ReaderSettings {
             read_committed: plugin.about().reads_committed
                 || settings.isolation == Some(Isolation::Committed),
@@ -117,12 +112,11 @@ impl Member {
             subscription: Subscription::of(connector)?,
             topics: Topics::new(),
             heartbeat: None,
-            earlier_instance: Some(instance.into()),
+            has_evicted: false,
             is_joining: false,
             reader: Reader::new(&context.cluster, reading),
             memory: context.memory.fetches.join(),
             is_full: false,
-            note: context.commit_note.get().copied(),
             settings,
             member,
         })
@@ -151,10 +145,9 @@ impl Input for Member {
         self.reader.clear();
         self.heartbeat = None;
         self.member.subscribe(topics.keys().map(|name| Str::from(&**name)).collect());
-        if let Some(instance) = self.earlier_instance.clone() {
-            self.member.clone().with_instance(instance).evict_predecessor().await.map_err(error)?;
+        if !self.has_evicted {
             self.member.evict_predecessor().await.map_err(error)?;
-            self.earlier_instance = None;
+            self.has_evicted = true;
         }
 
         self.is_joining = true;
@@ -180,8 +173,7 @@ impl Input for Member {
     }
 
     async fn commit(&mut self, bookmarks: &Bookmarks) -> Result<()> {
-        let commits =
-            bookmarks.iter().map(|(partition, at)| (key(partition), encode(at, self.note))).collect();
+        let commits = bookmarks.iter().map(|(partition, at)| (key(partition), encode(at))).collect();
         let deadline = Instant::now() + self.cluster.timeout();
         let mut backoff = BACKOFF;
 
@@ -258,11 +250,7 @@ impl Input for Member {
         let bytes: usize = fetched.batches().iter().map(|batch| batch.bytes().len()).sum();
         self.is_full = 2 * bytes > self.memory.guaranteed();
 
-        let headers = fetched.batches().iter().map(|batch| batch.header());
-        let foreign = headers.filter(|header| is_foreign(header));
-
         Ok(Some(Chunk {
-            foreign: foreign.map(|header| header.base_offset.0..header.next_offset().0).collect(),
             partition: partition(&fetched.partition),
             epochs: fetched.epochs.iter().map(|(first, epoch)| (first.0, epoch.0)).collect(),
             next: fetched.next.0,
@@ -305,9 +293,10 @@ mod tests {
         };
         let bookmark = Bookmark { log: log("a:b", "t").into(), offset: 7, leader_epoch: Some(3) };
         let plain = Bookmark { offset: 7, ..Bookmark::default() };
-        let commit = encode(&bookmark, None);
+        let commit = encode(&bookmark);
 
-        assert_eq!(decode(&encode(&bookmark, Some("java")), &bookmark.log), bookmark);
+        let noted = Commit { metadata: "java klamm:t:a:b".into(), ..encode(&bookmark) };
+        assert_eq!(decode(&noted, &bookmark.log), bookmark);
         assert_eq!(decode(&commit, &log("a:b", "recreated")), bookmark);
         assert_eq!(decode(&commit, &log("restored", "t")), bookmark);
         assert_eq!(decode(&commit, &log("mirror", "copy")), plain);

@@ -206,9 +206,7 @@ impl Pipeline {
         let (topic, partition) = &received.origin.partition;
         let raw = &received.record;
         let header = |name: &str| raw.headers.iter().rfind(|one| *one.key == *name.as_bytes())?.value.clone();
-        // In a new installation a producer id is no sign of an early worker.
-        let is_foreign = received.is_foreign || run.worker.offsets.is_new();
-        let surroundings = Surroundings { header: &header, is_foreign };
+        let surroundings = Surroundings { header: &header };
 
         let key = converted!(
             retry!(run, self.retries, self.key.0.decode_fetched(topic, raw.key.as_ref(), surroundings)),

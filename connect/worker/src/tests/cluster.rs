@@ -79,7 +79,6 @@ fn read(world: &mut World, partition: &TopicPartition, cursor: &mut Bookmark) ->
         partition: partition.clone(),
         records: Box::new(records.into_iter()),
         epochs,
-        foreign: Vec::new(),
         next: cursor.offset,
         high_watermark: log.end(),
         is_out_of_range,

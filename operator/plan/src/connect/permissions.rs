@@ -149,7 +149,7 @@ fn of_settings(name: &str, settings: &Settings, tenant: Option<&Tenant>) -> Vec<
     ]);
     if let Some(prefix) = get("topic.prefix").or(get("database.server.name")) {
         rules.push(rule(Topic, &format!("{prefix}*"), PRODUCE));
-        // The native source looks at the last record of its topic (docs/internals/mappings.md).
+        // The native source looks at the last record of its topic (docs/internals/connect.md).
         if get("connector.class").is_some_and(|class| class.contains("JdbcSource")) {
             rules.push(rule(Topic, &format!("{prefix}*"), &[Read]));
         }

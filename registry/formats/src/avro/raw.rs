@@ -1,4 +1,4 @@
-//! A whole record that is one decimal in `bytes` (docs/internals/mappings.md). 12.50 has three forms:
+//! A whole record that is one decimal in `bytes` (docs/internals/connect.md). 12.50 has three forms:
 //!
 //! | Writer | Bytes | |
 //! |---|---|---|

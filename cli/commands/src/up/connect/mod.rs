@@ -3,7 +3,6 @@
 mod changes;
 mod declared;
 mod definition;
-mod earlier;
 mod rest;
 mod spare;
 mod status;

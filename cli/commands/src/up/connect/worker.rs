@@ -248,7 +248,6 @@ impl Worker {
 
     fn start(&self, deployment: &mut Deployment, process: &Process) -> anyhow::Result<()> {
         process.check_port()?;
-        super::earlier::keep(&deployment.folder.path, self.name, process.kind)?;
         let file = deployment.folder.path.join(format!("{}.properties", self.name));
         write_secret(&file, &properties(&process.settings))?;
         self.applied(deployment).process = Some(process.clone());

@@ -1,7 +1,7 @@
 //! JDBC URLs. They may contain a password, so no message repeats one.
 
 use super::{Dialect, PASSWORD, TIME_ZONE, URL, USER, parameters};
-use crate::{mapping::Mapping, time::Zone};
+use crate::time::Zone;
 use klamm_connect_core::{Problem, Settings, nearest};
 use percent_encoding::percent_decode_str;
 
@@ -98,8 +98,8 @@ impl Address {
     }
 
     /// The zone of values, if one is named. In Java that of the URL converts nothing.
-    pub fn zone(&self, mapping: Mapping) -> Option<Zone> {
-        self.zone.clone().or_else(|| (mapping.default_zone)(self))
+    pub fn zone(&self) -> Option<Zone> {
+        self.zone.clone()
     }
 
     pub fn url_zone(&self) -> Option<&str> {

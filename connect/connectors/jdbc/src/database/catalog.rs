@@ -35,11 +35,7 @@ impl fmt::Display for TableName {
 pub struct Column {
     pub name: String,
     pub kind: SqlType,
-    /// The type in the legacy mapping.
-    pub legacy_kind: SqlType,
     pub is_nullable: bool,
-    /// The legacy mapping does not see the constraints of a query or a domain.
-    pub is_legacy_nullable: bool,
     pub is_key: bool,
     pub is_auto_increment: bool,
     /// The decimal places of a second, if the type declares them.
@@ -222,9 +218,7 @@ pub(super) fn column(dialect: Dialect, row: &Row) -> Result<Column, Failure> {
     Ok(Column {
         name,
         kind,
-        legacy_kind: kind.legacy(),
         is_nullable: flag(2)? && !has_strict_domain,
-        is_legacy_nullable: flag(2)?,
         is_key: flag(3)?,
         is_auto_increment: flag(4)?,
         time_places: places.parse().ok().filter(|_| has_time),

@@ -1,7 +1,6 @@
 //! One connection to either database.
 
 use super::{Address, Cause, Dialect, Failure, TableName};
-use crate::mapping::Mapping;
 use bigdecimal::BigDecimal;
 use futures::{StreamExt, TryStreamExt, stream::BoxStream};
 use sqlx::{
@@ -101,8 +100,6 @@ pub struct Connection {
     pub(super) patience: Patience,
     /// The zone in which MySQL's session began.
     pub server_zone: String,
-    /// The zone that a mapping has set instead.
-    session_zone: Option<&'static str>,
     /// Behind a pool, a statement must be prepared and run in one transaction, and only that keeps a setting.
     is_pooled: bool,
     search_path: Option<String>,
@@ -145,20 +142,10 @@ impl Connection {
             dialect: address.dialect,
             patience,
             server_zone: String::new(),
-            session_zone: None,
             is_pooled: address.is_pooled(),
             search_path: address.parameter("currentSchema").map(str::to_owned),
             is_in_transaction: false,
         }
-    }
-
-    pub async fn set_mapping(&mut self, mapping: Mapping) -> Result<(), Failure> {
-        if self.dialect == Dialect::MySql && mapping.session_zone != self.session_zone {
-            let zone = mapping.session_zone.unwrap_or(&self.server_zone).to_owned();
-            self.set_zone(&zone).await?;
-        }
-        self.session_zone = mapping.session_zone;
-        Ok(())
     }
 
     pub(super) async fn set_zone(&mut self, zone: &str) -> Result<(), Failure> {

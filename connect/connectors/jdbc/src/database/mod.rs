@@ -57,8 +57,8 @@ pub const MAPPING: Key = Key::new(
     "klamm.mapping",
     Type::Choice(&["auto", "java", "legacy"]),
     "auto",
-    "Types and times as in the Java connector, or as in early versions of Klamm (legacy). With auto a connector keeps \
-     its mapping, and a new one takes Java's. The task status shows the result.",
+    "Types and times are always those of the Java connector. A task stops if this setting or its stored state says \
+     legacy. With java it continues at its offsets, and keys can change.",
 );
 
 /// Reports what needs Java in both directions, and those of `features` that are used.

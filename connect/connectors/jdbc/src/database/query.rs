@@ -66,8 +66,7 @@ impl Connection {
             }
 
             let kind = SqlType::of_postgres(name, modifier, row.text(1)? == "true");
-            let legacy_kind = SqlType::of_postgres(name, stored, false).legacy();
-            columns.push(column(described.name(), kind, legacy_kind, row.text(3)? != "true"));
+            columns.push(column(described.name(), kind, row.text(3)? != "true"));
         }
         Ok(columns)
     }
@@ -119,7 +118,7 @@ impl Connection {
                 "SELECT {expression} FROM (SELECT 1) o LEFT JOIN (SELECT * FROM ({query}\n) r LIMIT 0) q ON TRUE"
             )
         };
-        let legacy_kind = match mysql_type(described) {
+        let outer = match mysql_type(described) {
             SqlType::Decimal { .. } => {
                 let zero = self.text(&of_nulls(format!("CAST(COALESCE(q.{name}, 0) AS CHAR)"))).await?;
                 let scale = zero.split_once('.').map_or(0, |(_, digits)| digits.len());
@@ -133,7 +132,7 @@ impl Connection {
 
         let Attributes { width, is_unsigned, is_nullable } =
             Attributes::of(plain).ok_or_else(|| undescribed(plain.name()))?;
-        let kind = match (legacy_kind, mysql_type(plain)) {
+        let kind = match (outer, mysql_type(plain)) {
             // The width counts the point and the sign.
             (SqlType::Decimal { scale, .. }, _) => {
                 SqlType::Decimal { precision: width - i32::from(scale > 0) - i32::from(!is_unsigned), scale }
@@ -144,7 +143,7 @@ impl Connection {
 
             (kind, _) => kind,
         };
-        Ok(column(described.name(), kind, legacy_kind.legacy(), is_nullable))
+        Ok(column(described.name(), kind, is_nullable))
     }
 }
 
@@ -180,13 +179,11 @@ fn undescribed(name: &str) -> Failure {
     Failure::other(format!("the database does not tell the type of {name}. Read a view with this query."))
 }
 
-fn column(name: &str, kind: SqlType, legacy_kind: SqlType, is_nullable: bool) -> Column {
+fn column(name: &str, kind: SqlType, is_nullable: bool) -> Column {
     Column {
         name: name.to_owned(),
         kind,
-        legacy_kind,
         is_nullable,
-        is_legacy_nullable: true,
         is_key: false,
         is_auto_increment: false,
         time_places: None,

@@ -4,7 +4,6 @@
 //! server's log, records from the topic, and offsets from the worker's REST API.
 
 use super::{Address, Column, Dialect, Row, TableName, catalog};
-use crate::mapping::Mapping;
 use klamm_connect_api::Converter;
 use klamm_connect_core::Settings;
 use serde_json::{Value as Json, from_value};
@@ -29,11 +28,10 @@ pub fn table(dialect: Dialect, case: &Json) -> TableName {
     TableName { schema: schema.to_owned(), name: case["table"].as_str().unwrap().to_owned() }
 }
 
-pub fn connector(case: &Json) -> (Settings, Address, Mapping) {
+pub fn connector(case: &Json) -> (Settings, Address) {
     let settings = Settings(from_value(case["settings"].clone()).unwrap());
     let address = Address::of(&settings).unwrap();
-    let mapping = Mapping::given(&settings).unwrap_or(Mapping::JAVA);
-    (settings, address, mapping)
+    (settings, address)
 }
 
 pub fn converter() -> Box<dyn Converter> {

@@ -3,9 +3,8 @@
 use super::keys;
 use crate::{
     database::{Address, Dialect, Parameter, SqlType},
-    mapping::{Mapping, Times},
     rest::{ANY_SCALE, Rest},
-    time::{self, DAY},
+    time::{self, DAY, Times},
 };
 use base64::{Engine, prelude::BASE64_STANDARD};
 use bigdecimal::{BigDecimal, RoundingMode};
@@ -20,9 +19,9 @@ pub struct Encoder {
 }
 
 impl Encoder {
-    pub fn new(settings: &Settings, address: &Address, mapping: Mapping) -> Self {
+    pub fn new(settings: &Settings, address: &Address) -> Self {
         let has_zoned_dates = settings.choice(&keys::DATE_ZONE) == "DB_TIMEZONE";
-        Self { dialect: address.dialect, times: Times::of(settings, address, mapping), has_zoned_dates }
+        Self { dialect: address.dialect, times: Times::of(settings, address), has_zoned_dates }
     }
 
     pub fn parameter(&self, value: &Value, rest: Option<Rest>, target: SqlType) -> Result<Parameter, String> {
@@ -31,7 +30,7 @@ impl Encoder {
         Ok(match value {
             Value::Null => Parameter::Null,
             Value::Bytes(bytes) if self.dialect == Dialect::MySql => Parameter::Bytes(bytes.to_vec()),
-            Value::Boolean(flag) if self.dialect == Dialect::MySql && self.is_like_driver() && !is_typed => {
+            Value::Boolean(flag) if self.dialect == Dialect::MySql && !is_typed => {
                 Parameter::Text(u8::from(*flag).to_string())
             }
             _ if !is_typed => Parameter::Text(self.text(value, rest, target)?),
@@ -42,10 +41,10 @@ impl Encoder {
             Value::Int64(bits) if rest == Some(Rest::Unsigned) => Parameter::Unsigned(bits.cast_unsigned()),
             Value::Int64(number) => Parameter::Signed(*number),
             // The drivers send the shortest digits.
-            Value::Float32(number) if self.is_like_driver() && target != SqlType::Float32 => {
+            Value::Float32(number) if target != SqlType::Float32 => {
                 finite(number.to_string().parse().unwrap_or(f64::NAN))?
             }
-            Value::Float64(number) if self.is_like_driver() && target.is_integer() => finite(number.round())?,
+            Value::Float64(number) if target.is_integer() => finite(number.round())?,
             Value::Float32(number) => finite((*number).into())?,
             Value::Float64(number) => finite(*number)?,
             // MySQL's decimals have no room for that many zeros.
@@ -63,10 +62,6 @@ impl Encoder {
             },
             _ => Parameter::Text(self.text(value, rest, target)?),
         })
-    }
-
-    fn is_like_driver(&self) -> bool {
-        self.times.mapping.converts_like_drivers
     }
 
     fn text(&self, value: &Value, rest: Option<Rest>, target: SqlType) -> Result<String, String> {
@@ -89,9 +84,7 @@ impl Encoder {
             Value::Float32(number) if is_whole => number.round_ties_even().to_string(),
             Value::Float64(number) if is_whole => number.round_ties_even().to_string(),
             Value::Decimal(number) if is_whole => decimal(&number.with_scale_round(0, RoundingMode::HalfUp)),
-            Value::Float32(number) if target == SqlType::Float64 && self.is_like_driver() => {
-                f64::from(*number).to_string()
-            }
+            Value::Float32(number) if target == SqlType::Float64 => f64::from(*number).to_string(),
             Value::Float32(number) => number.to_string(),
             Value::Float64(number) => number.to_string(),
             Value::Decimal(number) => decimal(number),

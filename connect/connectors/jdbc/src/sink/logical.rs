@@ -3,8 +3,7 @@
 
 use crate::{
     database::{Column, Dialect, SqlType},
-    mapping::Times,
-    time,
+    time::{self, Times},
 };
 use klamm_connect_core::{
     DataError, Kind, Schema, Value,

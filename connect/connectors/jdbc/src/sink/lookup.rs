@@ -96,7 +96,7 @@ impl Finder<'_> {
         let mut cells = Vec::new();
         for (at, column) in group.positions.iter().zip(&group.target.columns) {
             let (cell, is_misfit) =
-                group.plan.cell(*at, self.encoder, None, record).unwrap_or((Parameter::Null, true));
+                group.plan.cell(*at, self.encoder, record).unwrap_or((Parameter::Null, true));
             differing.extend((is_misfit && self.depth == Depth::Values).then(|| column.name.clone()));
             cells.push(cell);
         }

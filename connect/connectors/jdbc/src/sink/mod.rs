@@ -1,6 +1,6 @@
 //! Writes records to tables.
 
-pub mod cell;
+mod cell;
 mod compare;
 mod copy;
 mod definition;
@@ -23,9 +23,11 @@ mod task;
 mod tests;
 mod transaction;
 
-use crate::database::{Address, Database, Failure, PARAMETERS, java_only, list_names};
-use crate::legacy::{self, predecessor};
-use crate::mapping::{Mapping, Times};
+use crate::database::{Address, Database, Failure, PARAMETERS, TIME_ZONE, java_only, list_names};
+use crate::{
+    mapping,
+    time::{Times, Zone},
+};
 use klamm_connect_api::{About, Context, Direction, Error, Plugin, Result, Task, async_trait};
 use klamm_connect_core::{Key, Problem, Properties, Settings};
 
@@ -48,9 +50,11 @@ impl Plugin for Sink {
 
     fn check(&self, settings: &Settings) -> Vec<Problem> {
         let mut problems = Address::check(settings);
-        problems.extend(Address::of(settings).ok().and_then(|address| {
-            legacy::sink::check_zone(settings, &address).or(check_zone(settings, &address))
-        }));
+        problems.extend(
+            Address::of(settings)
+                .ok()
+                .and_then(|address| check_url_zone(&address).or(check_zone(settings, &address))),
+        );
         let mut refuse = |key: &Key, why: &str| problems.push(Problem::error(key.name, why));
         let (pk_mode, insert_mode) = (settings.choice(&keys::PK_MODE), settings.choice(&keys::INSERT_MODE));
         if pk_mode == "none" && matches!(insert_mode, "upsert" | "update") {
@@ -86,14 +90,14 @@ impl Plugin for Sink {
         problems.unwrap_or_else(|failure| vec![failure.problem()])
     }
 
-    async fn tasks(&self, settings: &Settings, context: &Context, most: usize) -> Result<Vec<Properties>> {
-        Ok(vec![predecessor::hand_over(settings, context.stored_task.as_deref()); most])
+    async fn tasks(&self, _: &Settings, _: &Context, most: usize) -> Result<Vec<Properties>> {
+        Ok(vec![mapping::task_settings(); most])
     }
 
     async fn start(&self, settings: &Settings, context: &Context) -> Result<Task> {
         let address = Address::of(settings).map_err(|problem| Error::Fatal(problem.to_string()))?;
-        let (settings, doubt) = legacy::sink::resolve(settings, &address, context).await?;
-        Ok(Task::Sink(Box::new(task::Task::new(settings, address, doubt, context))))
+        mapping::check_sink(settings, context).await?;
+        Ok(Task::Sink(Box::new(task::Task::new(settings.clone(), address, context))))
     }
 
     fn keeps_copies(&self) -> bool {
@@ -101,9 +105,15 @@ impl Plugin for Sink {
     }
 }
 
+fn check_url_zone(address: &Address) -> Option<Problem> {
+    let named = Zone::named(address.url_zone().filter(|_| address.zone().is_none())?)?;
+    let why = "is missing, so timestamps are written in UTC. The zone of the URL converts nothing.";
+    (named.to_local(0) != 0).then(|| Problem::warning(TIME_ZONE.name, why))
+}
+
 /// Warns where the Java connector writes other dates with the same settings.
 fn check_zone(settings: &Settings, address: &Address) -> Option<Problem> {
-    let java = Times::of(settings, address, Mapping::JAVA).zone.to_local(0);
+    let java = Times::of(settings, address).zone.to_local(0);
     let why = "is missing, so a date keeps its day. In this zone the Java connector writes the day before.";
     (java < 0 && settings.get(&keys::DATE_ZONE).is_none())
         .then(|| Problem::warning(keys::DATE_ZONE.name, why))

@@ -6,7 +6,7 @@
 use super::keys;
 use crate::{
     database::{Column, Connection, Dialect, Failure, Statement, TableName},
-    mapping::Mapping,
+    mapping,
 };
 use klamm_connect_core::Settings;
 
@@ -39,7 +39,7 @@ pub async fn find_table(
     let java_parts = split(dialect, &format.replace(TOPIC, &topic)).unwrap_or_default();
     if let Some(qualified) = qualified(connection, &java_parts).await?.filter(|table| *table != whole) {
         let own = connection.columns(&qualified).await?;
-        let chosen = Mapping::given(settings).map(|mapping| mapping.splits_topics);
+        let chosen = mapping::is_chosen(settings).then_some(true);
         // In MySQL, Java takes no name with a database.
         let splits = if dialect == Dialect::MySql { Some(false) } else { chosen };
         match (!columns.is_empty(), !own.is_empty(), splits) {

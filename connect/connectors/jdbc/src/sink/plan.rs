@@ -12,7 +12,6 @@ use super::{
 };
 use crate::{
     database::{Cause, Column, Failure, Parameter, TableName, list_names},
-    legacy::doubt::Doubt,
     rest::Rest,
 };
 use klamm_connect_api::SinkRecord;
@@ -183,16 +182,10 @@ impl Plan {
             && !self.available.iter().any(&is_left_out)
     }
 
-    pub fn row(
-        &self,
-        encoder: &Encoder,
-        doubt: Option<&Doubt>,
-        record: &SinkRecord,
-        index: usize,
-    ) -> Result<Row, Failure> {
+    pub fn row(&self, encoder: &Encoder, record: &SinkRecord, index: usize) -> Result<Row, Failure> {
         let mut row = Row { index, cells: Vec::with_capacity(self.bindings.len()), rounded: Vec::new() };
         for at in 0..self.bindings.len() {
-            let (parameter, is_rounded) = self.cell(at, encoder, doubt, record)?;
+            let (parameter, is_rounded) = self.cell(at, encoder, record)?;
             row.rounded.extend(is_rounded.then_some(at));
             row.cells.push(parameter);
         }
@@ -204,7 +197,6 @@ impl Plan {
         &self,
         at: usize,
         encoder: &Encoder,
-        doubt: Option<&Doubt>,
         record: &SinkRecord,
     ) -> Result<(Parameter, bool), Failure> {
         let Binding { part, narrow_type, is_retyped } = &self.bindings[at];
@@ -218,9 +210,6 @@ impl Plan {
                 Cause::Row,
                 format!("{} belongs to the primary key, and is null", part.name),
             ));
-        }
-        if let Some(doubt) = doubt {
-            doubt.check(value, column)?;
         }
 
         let bad = |why: String| Failure::new(Cause::Row, why).during(format_args!("field {}", part.name));

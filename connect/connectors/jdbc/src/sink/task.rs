@@ -21,11 +21,7 @@ use super::{
     table::Table,
     transaction::{self, Rejects, Run},
 };
-use crate::{
-    database::{Address, Cause, Connection, Database, Dialect, Failure},
-    legacy::doubt::Doubt,
-    mapping::Mapping,
-};
+use crate::database::{Address, Cause, Connection, Database, Dialect, Failure};
 use klamm_connect_api::{
     Context, Copies, CopyTable, Depth, Error, Lookup, Page, Rejected, Result, RowId, SinkRecord, SinkTask,
     StoredRow, async_trait,
@@ -41,7 +37,6 @@ pub struct Task {
     settings: Settings,
     database: Database,
     encoder: Encoder,
-    doubt: Option<Doubt>,
     planner: Planner,
     misfits: Misfits,
     /// The open transaction has locked rows of this table.
@@ -162,8 +157,8 @@ impl Copies for Task {
 }
 
 impl Task {
-    pub fn new(settings: Settings, address: Address, doubt: Option<Doubt>, context: &Context) -> Self {
-        let encoder = Encoder::new(&settings, &address, Mapping::given(&settings).unwrap_or(Mapping::JAVA));
+    pub fn new(settings: Settings, address: Address, context: &Context) -> Self {
+        let encoder = Encoder::new(&settings, &address);
         Self {
             planner: Planner::new(settings.clone(), address.clone(), context),
             misfits: Misfits::new(&settings, context.remarks.clone()),
@@ -172,7 +167,6 @@ impl Task {
             settings,
             database: Database::new(address),
             encoder,
-            doubt,
             largest_request: None,
             changes: 0,
         }
@@ -308,7 +302,7 @@ impl Task {
                 runs.push(Run { plan, rows: Vec::new(), orphans: Vec::new(), unmatched: 0 });
             }
             let run = runs.last_mut().expect("there is one for the plan");
-            match run.plan.row(&self.encoder, self.doubt.as_ref(), record, index) {
+            match run.plan.row(&self.encoder, record, index) {
                 Err(Failure { cause: Cause::Row, message }) => rejects.add(index, message)?,
                 Err(failure) => return Err(failure),
                 Ok(row) if row.size() > largest => {
@@ -328,15 +322,6 @@ impl Task {
         const POSTGRES: usize = 1 << 29;
         if self.largest_request.is_none() && self.encoder.dialect == Dialect::MySql {
             let connection = self.database.connection().await?;
-            let mapping = self.encoder.times.mapping;
-            connection.set_mapping(mapping).await?;
-            if let Some(mode) = mapping.sql_mode {
-                connection.command(&format!("SET sql_mode = CONCAT(@@sql_mode, ',{mode}')")).await?;
-            }
-            if let Some(doubt) = &mut self.doubt {
-                doubt.read_server_zone(connection).await?;
-            }
-
             let text = connection.text("SELECT CAST(@@max_allowed_packet AS CHAR)").await?;
             self.largest_request = text.parse().ok();
         }

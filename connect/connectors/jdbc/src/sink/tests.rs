@@ -22,8 +22,8 @@ async fn decode(envelope: &Json) -> SinkRecord {
 }
 
 fn encoder(case: &Json) -> Encoder {
-    let (settings, address, mapping) = recorded::connector(case);
-    Encoder::new(&settings, &address, mapping)
+    let (settings, address) = recorded::connector(case);
+    Encoder::new(&settings, &address)
 }
 
 fn logged(parameter: &Parameter) -> String {
@@ -42,8 +42,9 @@ fn logged(parameter: &Parameter) -> String {
 async fn a_record_gets_its_table_and_its_statement() {
     for (dialect, server) in recorded::servers() {
         for case in server["writes"].as_array().unwrap() {
-            let (settings, ..) = recorded::connector(case);
-            let record = decode(&server["polls"][case["poll"].as_u64().unwrap() as usize]["record"]).await;
+            let (settings, _) = recorded::connector(case);
+            let origin = case["poll"].as_u64().map_or(case, |poll| &server["polls"][poll as usize]);
+            let record = decode(&origin["record"]).await;
             let parts = parts(&settings, &record).unwrap();
             let table = recorded::table(dialect, case);
             let named: Vec<_> = parts.iter().map(|part| (part.name.clone(), part)).collect();
@@ -97,17 +98,15 @@ async fn a_new_field_gets_a_column_and_a_wider_one_a_type() {
 }
 
 #[test]
-fn only_the_java_mapping_converts_values_like_the_drivers() {
-    for (driver, value, column, java, legacy) in [
-        ("mysql", Value::Boolean(true), SqlType::Text, "1", "true"),
-        ("mysql", Value::Float64(2.5), SqlType::Integer(32), "3", "2.5"),
-        ("mysql", Value::Float32(0.1), SqlType::Float64, "0.1", "0.10000000149011612"),
-        ("postgresql", Value::Float32(0.1), SqlType::Float64, "0.10000000149011612", "0.1"),
+fn values_are_converted_as_by_the_drivers() {
+    for (driver, value, column, expected) in [
+        ("mysql", Value::Boolean(true), SqlType::Text, "1"),
+        ("mysql", Value::Float64(2.5), SqlType::Integer(32), "3"),
+        ("mysql", Value::Float32(0.1), SqlType::Float64, "0.1"),
+        ("postgresql", Value::Float32(0.1), SqlType::Float64, "0.10000000149011612"),
     ] {
         let url = format!("jdbc:{driver}://127.0.0.1/test");
-        for (mapping, expected) in [("java", java), ("legacy", legacy)] {
-            let case = json!({"settings": {"connection.url": url, "klamm.mapping": mapping}});
-            assert_eq!(logged(&encoder(&case).parameter(&value, None, column).unwrap()), expected, "{case}");
-        }
+        let case = json!({"settings": {"connection.url": url}});
+        assert_eq!(logged(&encoder(&case).parameter(&value, None, column).unwrap()), expected, "{case}");
     }
 }

@@ -9,10 +9,7 @@ use super::{
     plan::Plan,
     statement::{Action, GUARD_ERROR, Row, Target},
 };
-use crate::{
-    database::{Cause, Connection, Dialect, Failure, TableName},
-    mapping::Mapping,
-};
+use crate::database::{Cause, Connection, Dialect, Failure, TableName};
 use klamm_connect_api::{Rejected, SinkRecord};
 use klamm_connect_core::{DataError, Settings, common};
 use std::sync::Arc;
@@ -203,7 +200,6 @@ impl<'a> Rejects<'a> {
             records,
             is_tolerant: settings.choice(&common::TOLERANCE) == "all",
             is_reported: settings.flag(&common::LOG_ENABLE)
-                || Mapping::given(settings).is_some_and(|mapping| mapping.skips_unreported)
                 || !settings.text(&common::DEAD_LETTER_TOPIC).is_empty(),
             rejected: Vec::new(),
             overwrites: Vec::new(),
@@ -214,8 +210,7 @@ impl<'a> Rejects<'a> {
     pub fn add(&mut self, index: usize, why: String) -> Result<(), Failure> {
         if !self.is_tolerant || !self.is_reported {
             let hint = if self.is_tolerant {
-                " (errors.tolerance=all skips it only with a dead-letter topic or errors.log.enable=true, or with \
-                 klamm.mapping=legacy for a sink of an earlier Klamm)"
+                " (errors.tolerance=all skips it only with a dead-letter topic or errors.log.enable=true)"
             } else {
                 ""
             };

@@ -8,7 +8,6 @@ use super::{
     tables::{self, Found, Input},
 };
 use crate::database::{Address, Cause, Database, Failure, URL, list_names};
-use crate::mapping::Mapping;
 use klamm_connect_core::{Key, Problem, Settings, pattern::Pattern};
 use std::collections::BTreeMap;
 
@@ -83,7 +82,6 @@ pub fn check_patterns(settings: &Settings) -> Vec<Problem> {
 pub async fn probe(settings: &Settings, database: &mut Database) -> Result<Vec<Problem>, Failure> {
     let address = database.address.clone();
     database.connection().await?.pin().await?;
-    let mapping = Mapping::given(settings).unwrap_or(Mapping::JAVA);
     let (mut problems, inputs) = match tables::query(settings) {
         Some(_) if check_query(settings).is_some() => return Ok(Vec::new()),
         Some(query) => (Vec::new(), vec![Input::Query(query.to_owned())]),
@@ -107,8 +105,9 @@ pub async fn probe(settings: &Settings, database: &mut Database) -> Result<Vec<P
             ));
         }
         match input.columns(database.connection().await?).await {
-            Ok(columns) => problems
-                .extend(Scan::new(settings, &address, input, &columns, mapping).err().unwrap_or_default()),
+            Ok(columns) => {
+                problems.extend(Scan::new(settings, &address, input, &columns).err().unwrap_or_default())
+            }
             Err(failure) if failure.cause != Cause::Outage && matches!(input, Input::Query(_)) => {
                 problems.push(Problem::error(keys::QUERY.name, failure.message));
             }

@@ -30,11 +30,6 @@ pub async fn earliest(
     scan: &Scan,
     instant: i64,
 ) -> Result<i64, Failure> {
-    // A DATETIME with the default NOW() has the server's zone.
-    let mapping = scan.mapping();
-    let follows_server = address.dialect == Dialect::MySql
-        && (mapping.session_zone.is_none() || address.zone(mapping).is_none());
-
     match scan.axis() {
         // In the second pass, MySQL's NOW() gives a TIMESTAMP the instant of the first.
         Axis::Utc | Axis::HiddenUtc if address.dialect == Dialect::MySql => {
@@ -42,7 +37,8 @@ pub async fn earliest(
             Ok(instant - (before + 2 * HOUR - after).max(0))
         }
         Axis::Utc | Axis::HiddenUtc => Ok(instant),
-        Axis::Clock if follows_server => earliest_on_server(connection, instant).await,
+        // A DATETIME with the default NOW() has the server's zone.
+        Axis::Clock if address.dialect == Dialect::MySql => earliest_on_server(connection, instant).await,
         Axis::Clock => Ok(scan.zone().earliest_clock(instant)),
     }
 }

@@ -1,21 +1,15 @@
-//! What the consumers of a topic can rely on: its type mapping, and which fields are required
-//! (docs/internals/mappings.md).
+//! What the consumers of a topic can rely on: which fields are required (docs/internals/connect.md).
 //!
-//! Both are stored before the first record that depends on them, in notes that no change of offsets touches. One note
-//! belongs to a table of a connector. Another has the mapping of the topic, for connectors that come later.
+//! That is stored before the first record that depends on it, in a note that no change of offsets touches. It belongs
+//! to a table of a connector. Another note has the mapping of the topic, for connectors that come later.
 
-use super::{columns::KnownColumns, cursor::Cursor, keys, resume::mark_of, scan::Scan, sql, tables::Input};
+use super::{columns::KnownColumns, cursor::Cursor, history::History, keys, scan::Scan, sql, tables::Input};
 use crate::{
     database::{Connection, Dialect, Failure},
-    legacy::{
-        history::History,
-        resume::Resume,
-        source::{Decision, Inheritance, decide, read_inheritance},
-    },
-    mapping::Mapping,
+    mapping::{self, JAVA, LEGACY, mark_of},
     time::now_ms,
 };
-use klamm_connect_api::{Context, Notes, Position, Remarks, Result};
+use klamm_connect_api::{Context, Notes, Position, Result};
 use klamm_connect_core::{
     Settings,
     evolution::{Backfill, ColumnChange},
@@ -29,88 +23,56 @@ type Columns = BTreeMap<String, bool>;
 
 pub struct Contract {
     notes: Notes,
-    remarks: Remarks,
-    /// After the connector's routers.
-    topic: String,
     topic_key: Position,
     table_key: Position,
-    pub history: History,
-    inheritance: Inheritance,
-    /// A worker that marks no offsets has read the table.
-    pub has_unmarked_past: bool,
-    is_new_topic: bool,
-    decision: Option<Decision>,
-    /// `None` before the table's first poll with this mapping.
+    history: History,
+    /// `None` before the table's first poll.
     columns: Option<Columns>,
     known: Option<KnownColumns>,
     writer: String,
 }
 
 impl Contract {
-    /// `partitions` are those of one table, and `offset` is its present one.
+    /// `offset` is the present one of the table.
     pub async fn load(
         settings: &Settings,
         context: &Context,
         input: &Input,
-        partitions: &[Position],
+        partition: &Position,
         offset: Option<&Position>,
     ) -> Result<Self> {
         let Context { notes, connector, .. } = context;
         let topic: &str = &input.topic(settings);
         let writer = input.writer(connector);
         let routed = Chain::new(settings).ok().and_then(|chain| chain.route(topic));
-        let topic = routed.as_deref().unwrap_or(topic).to_owned();
+        let topic = routed.as_deref().unwrap_or(topic);
 
         let topic_key = Position::from_iter([("jdbc.topic".to_owned(), json!(topic))]);
         let mut table_key = topic_key.clone();
-        table_key.extend(partitions[0].clone());
+        table_key.extend(partition.clone());
         table_key.insert("connector".to_owned(), json!(connector));
 
         let note = notes.get(&table_key).await?;
+        let of_topic = notes.get(&topic_key).await?;
+        let is_legacy = note
+            .as_ref()
+            .or(of_topic.as_ref())
+            .is_some_and(|note| note.get("mapping") == Some(&json!(LEGACY)));
+        mapping::check(settings, is_legacy || mark_of(offset) == Some(LEGACY))?;
+
         let history = match routed.filter(|_| note.is_none()) {
             Some(topic) => History::read(context, &topic).await?,
-            None => History::UNKNOWN,
+            None => History::default(),
         };
-        let (inheritance, inherited_mark) = read_inheritance(settings, context, partitions, offset).await?;
-
-        // A mark that differs from the note is from a worker that keeps no notes, and so is newer.
-        let noted = note.as_ref().and_then(read_decision);
-        let marked = mark_of(offset).filter(|mark| noted.is_none_or(|noted| noted.mapping != *mark));
-        let mut decision = Mapping::given(settings).or(marked).map(Decision::from).or(noted);
-
-        // Whoever has written the records of `history` has stored the topic's note before them.
-        if decision.is_none() && (offset.is_none() || inheritance != Inheritance::Progress) {
-            decision = notes.get(&topic_key).await?.as_ref().and_then(read_decision);
-        }
-        let decision = decision.or(inherited_mark.map(Decision::from));
-
-        let has_same_mapping = decision.map(|decision| decision.mapping) == noted.map(|noted| noted.mapping);
         Ok(Self {
             notes: notes.clone(),
-            remarks: context.remarks.clone(),
-            topic,
             topic_key,
             table_key,
-            is_new_topic: matches!(history, History::Empty) && inheritance != Inheritance::Progress,
             history,
-            inheritance,
-            has_unmarked_past: inheritance == Inheritance::Progress && inherited_mark.is_none(),
-            decision,
-            columns: note.as_ref().filter(|_| has_same_mapping).and_then(read_columns),
+            columns: note.as_ref().filter(|_| !is_legacy).and_then(read_columns),
             known: note.as_ref().and_then(|note| KnownColumns::read(&writer, note, now_ms().unsigned_abs())),
             writer,
         })
-    }
-
-    pub async fn decide(
-        &self,
-        resume: &Resume<'_>,
-        connection: &mut Connection,
-    ) -> Result<Decision, Failure> {
-        match self.decision {
-            Some(decision) => Ok(decision),
-            None => decide(resume, self.inheritance, connection).await,
-        }
     }
 
     /// Describes the columns, and names those that a schema change has set in the rows up to `cursor`.
@@ -160,23 +122,22 @@ impl Contract {
     }
 
     /// Stores what [`Contract::apply`] has made of `scan`.
-    pub async fn settle(&mut self, decision: Decision, known: KnownColumns, scan: &Scan) -> Result<()> {
+    pub async fn settle(&mut self, known: KnownColumns, scan: &Scan) -> Result<()> {
         let fields = scan.schema.fields().iter();
         let columns: Columns = fields.map(|field| (field.name.clone(), !field.schema.optional)).collect();
 
+        // f4136dd8 ignores a note that lacks one of the two.
         let mut note = Position::new();
-        note.insert("mapping".to_owned(), json!(decision.mapping.name));
-        note.insert("is_assumed".to_owned(), json!(decision.is_assumed));
+        note.insert("mapping".to_owned(), json!(JAVA));
+        note.insert("is_assumed".to_owned(), json!(false));
         self.notes.put(self.topic_key.clone(), note.clone()).await?;
 
         known.write(&mut note);
         note.insert("is_required".to_owned(), json!(columns).to_string().into());
         self.notes.put(self.table_key.clone(), note).await?;
 
-        self.decision = Some(decision);
         self.columns = Some(columns);
         self.known = Some(known);
-        self.show(decision);
         Ok(())
     }
 
@@ -189,22 +150,8 @@ impl Contract {
 
         match &self.columns {
             Some(columns) => columns.get(&column.name) != Some(&true),
-            None if self.is_new_topic => may_become_null(scan, index),
-            None => self.history.has_made_optional(&column.name),
-        }
-    }
-
-    fn show(&self, decision: Decision) {
-        let subject = format!("mapping of {}", self.topic);
-        let name = decision.mapping.name;
-        self.remarks.state_fact(&subject, name);
-
-        if decision.is_assumed {
-            self.remarks.notify(
-                &subject,
-                format!("{} has earlier records with an unknown type mapping, and now gets `{name}`", self.topic),
-                "Set klamm.mapping=legacy if an early version of Klamm wrote them, and otherwise klamm.mapping=java.",
-            );
+            None if self.history.is_empty => may_become_null(scan, index),
+            None => self.history.made_optional.contains(&column.name),
         }
     }
 }
@@ -220,11 +167,6 @@ fn may_become_null(scan: &Scan, index: usize) -> bool {
         (Input::Query(query), Dialect::Postgres) => sql::may_add_nulls(&format!("{query}\n{}", scan.suffix)),
         _ => scan.decoder.expects_zero_dates(&scan.columns[index]),
     }
-}
-
-fn read_decision(note: &Position) -> Option<Decision> {
-    let mapping = Mapping::named(note.get("mapping")?.as_str()?)?;
-    Some(Decision { mapping, is_assumed: note.get("is_assumed")?.as_bool()? })
 }
 
 fn read_columns(note: &Position) -> Option<Columns> {

@@ -3,23 +3,22 @@
 use super::keys;
 use crate::{
     database::{Address, Column, Dialect, SqlType},
-    mapping::{Mapping, Times},
     rest::{self, Rest},
-    time::{self, DAY},
+    time::{self, DAY, Times},
 };
 use bigdecimal::BigDecimal;
-use klamm_connect_core::{Field, Kind, Logical, Schema, Settings, Value, calendar::Calendar};
+use klamm_connect_core::{Field, Kind, Logical, Schema, Settings, Value};
 
 /// The handling of a date of MySQL that is not in the calendar.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub enum ZeroDate {
+enum ZeroDate {
     Null,
     Round,
     Fail,
 }
 
 impl ZeroDate {
-    pub fn given(address: &Address) -> Option<Self> {
+    fn given(address: &Address) -> Option<Self> {
         Some(match address.parameter("zeroDateTimeBehavior")?.to_lowercase().as_str() {
             "round" => Self::Round,
             "exception" => Self::Fail,
@@ -28,7 +27,7 @@ impl ZeroDate {
     }
 }
 
-pub fn numeric_mapping(settings: &Settings) -> &'static str {
+fn numeric_mapping(settings: &Settings) -> &'static str {
     match settings.choice(&keys::NUMERIC) {
         "" if settings.flag(&keys::NUMERIC_PRECISION) => "precision_only",
         choice => choice,
@@ -39,20 +38,15 @@ pub fn numeric_mapping(settings: &Settings) -> &'static str {
 pub struct Decoder {
     pub dialect: Dialect,
     pub times: Times,
-    pub is_mariadb: bool,
+    is_mariadb: bool,
     /// The driver takes `TINYINT(1)` for a bit, and a bit for a boolean.
     is_flag_a_bit: bool,
     is_bit_a_boolean: bool,
-    pub numeric: &'static str,
+    numeric: &'static str,
     granularity: &'static str,
     is_unsigned_precise: bool,
     is_year_a_date: bool,
-    /// The integer for a `YEAR` that is no date.
-    pub year_bits: u8,
-    pub zero_date: ZeroDate,
-    pub parse_date: fn(&str, Calendar) -> Option<i64>,
-    /// The time 24:00 does not wrap around to 00:00.
-    pub keeps_end_of_day: bool,
+    zero_date: ZeroDate,
     /// The user has chosen what these values become.
     pub has_chosen_zero_dates: bool,
     pub has_chosen_unsigned: bool,
@@ -61,7 +55,7 @@ pub struct Decoder {
 type Decoded = (Value, Option<Rest>);
 
 impl Decoder {
-    pub fn of(settings: &Settings, address: &Address, mapping: Mapping) -> Self {
+    pub fn of(settings: &Settings, address: &Address) -> Self {
         // It applies to JDBC's NUMERIC, and MySQL's drivers report DECIMAL.
         let numeric = if address.dialect == Dialect::MySql { "none" } else { numeric_mapping(settings) };
         // MariaDB's driver does not have the parameter.
@@ -71,9 +65,9 @@ impl Decoder {
             ZeroDate::given(address).unwrap_or(ZeroDate::Fail)
         };
 
-        let mut decoder = Self {
+        Self {
             dialect: address.dialect,
-            times: Times::of(settings, address, mapping),
+            times: Times::of(settings, address),
             is_mariadb: address.is_mariadb,
             is_flag_a_bit: address.flag("tinyInt1isBit") != Some(false),
             is_bit_a_boolean: address.flag("transformedBitIsBoolean").unwrap_or(address.is_mariadb),
@@ -81,15 +75,10 @@ impl Decoder {
             granularity: settings.choice(&keys::GRANULARITY),
             is_unsigned_precise: settings.choice(&keys::UNSIGNED) == "precise",
             is_year_a_date: address.flag("yearIsDateType") != Some(false),
-            year_bits: 32,
             zero_date,
-            parse_date: time::parse_date_leniently,
-            keeps_end_of_day: true,
             has_chosen_zero_dates: address.parameter("zeroDateTimeBehavior").is_some(),
             has_chosen_unsigned: settings.given(&keys::UNSIGNED).is_some(),
-        };
-        (mapping.adjust_decoder)(&mut decoder, settings, address);
-        decoder
+        }
     }
 
     /// The SQL that selects a column as [`Decoder::decode`] reads it.
@@ -121,7 +110,7 @@ impl Decoder {
             SqlType::Flag { is_unsigned } => SqlType::Integer(if is_unsigned { 16 } else { 8 }),
             SqlType::Bits(1) if self.is_mariadb => bit,
             SqlType::UnsignedMedium => SqlType::Integer(64),
-            SqlType::Year if !self.is_year_a_date => SqlType::Integer(self.year_bits),
+            SqlType::Year if !self.is_year_a_date => SqlType::Integer(32),
             // The driver reads the digits as a decimal number, or as text.
             SqlType::BitString(..=1) => SqlType::Boolean,
             SqlType::BitString(2..=8) => SqlType::Integer(8),
@@ -211,7 +200,7 @@ impl Decoder {
         schema
     }
 
-    pub fn turns_zero_to_null(&self, column: &Column) -> bool {
+    fn turns_zero_to_null(&self, column: &Column) -> bool {
         self.dialect == Dialect::MySql
             && self.zero_date == ZeroDate::Null
             && matches!(column.kind, SqlType::Date | SqlType::Local | SqlType::Instant)
@@ -254,7 +243,7 @@ impl Decoder {
             SqlType::Year => {
                 Value::Date(self.times.calendar.days(text.parse().ok()?, 1, 1)?.try_into().ok()?)
             }
-            SqlType::Date => match (text, (self.parse_date)(text, self.times.calendar)) {
+            SqlType::Date => match (text, time::parse_date_leniently(text, self.times.calendar)) {
                 ("infinity", _) => Value::Date(i32::MAX),
                 ("-infinity", _) => Value::Date(i32::MIN),
                 (_, Some(days)) => Value::Date(days.try_into().ok()?),
@@ -271,7 +260,8 @@ impl Decoder {
     /// The rest has the whole days and the microseconds.
     fn time(&self, text: &str, offset: i64) -> Option<Decoded> {
         let micros = time::parse_time(text)?;
-        if self.keeps_end_of_day && micros == DAY && offset == 0 {
+        // 24:00 does not wrap around to 00:00.
+        if micros == DAY && offset == 0 {
             return Some((Value::Time((DAY / 1000).try_into().ok()?), None));
         }
 
@@ -282,7 +272,7 @@ impl Decoder {
 
     fn timestamp(&self, kind: SqlType, text: &str) -> Option<Decoded> {
         let calendar = self.times.calendar;
-        let shown = (self.parse_date)(text, calendar).and_then(|days| time::add_clock(days, text));
+        let shown = time::parse_date_leniently(text, calendar).and_then(|days| time::add_clock(days, text));
         let micros = match (text, shown) {
             (_, Some(shown)) => self.times.to_instant(kind, shown),
             ("infinity" | "-infinity", _) if self.granularity == "connect_logical" => {

@@ -1,15 +1,16 @@
 //! Polls tables, or a query, for rows.
 
 mod check;
-pub mod clock;
+mod clock;
 mod columns;
 mod contract;
 mod cursor;
-pub mod fields;
+mod fields;
+mod history;
 mod keys;
 mod order;
 mod reader;
-pub mod resume;
+mod resume;
 mod scan;
 mod select;
 mod snapshot;
@@ -21,15 +22,12 @@ mod task;
 mod tests;
 mod unread;
 
-pub use cursor::{Cursor, Mode};
-pub use scan::{OPTIONAL_PARAMETER, Scan};
-pub use tables::Input;
-
 use crate::database::{Address, Database, PARAMETERS, java_only};
-use crate::legacy::predecessor;
+use crate::mapping;
 use klamm_connect_api::{About, Context, Direction, Error, Plugin, Result, TableReader, Task, async_trait};
 use klamm_connect_core::{Problem, Properties, Settings};
 use std::time::Duration;
+use tables::Input;
 
 pub struct Source;
 
@@ -67,8 +65,8 @@ impl Plugin for Source {
         problems.unwrap_or_else(|failure| vec![failure.problem()])
     }
 
-    async fn tasks(&self, settings: &Settings, context: &Context, most: usize) -> Result<Vec<Properties>> {
-        let shared = predecessor::hand_over(settings, context.stored_task.as_deref());
+    async fn tasks(&self, settings: &Settings, _: &Context, most: usize) -> Result<Vec<Properties>> {
+        let shared = mapping::task_settings();
         if tables::query(settings).is_some() {
             return Ok(vec![shared]);
         }

@@ -6,21 +6,58 @@ use super::{
     scan::{Axis, Scan},
 };
 use crate::{
-    database::{Address, Connection, Dialect, Failure},
-    mapping::Mapping,
+    database::{Address, Connection, Dialect, Failure, SqlType},
+    mapping::{LEGACY, MARK, mark_of},
+    time::Zone,
 };
 use klamm_connect_api::Position;
 use klamm_connect_core::Settings;
 
-/// The entry of an offset that names its mapping. The Java connector ignores it, and writes its own offsets without it.
-pub const MARK: &str = "klamm_mapping";
+/// The place of an offset on the axis of `scan`.
+pub async fn stored(
+    settings: &Settings,
+    address: &Address,
+    connection: &mut Connection,
+    scan: &Scan,
+    offset: Option<&Position>,
+) -> Result<Cursor, Failure> {
+    let Some(offset) = offset.filter(|offset| offset.keys().any(|name| name != MARK)) else {
+        return initial(settings, address, connection, scan).await;
+    };
+    if mark_of(Some(offset)) == Some(LEGACY) {
+        return convert_legacy(address, connection, scan, offset).await;
+    }
 
-pub fn mark_of(offset: Option<&Position>) -> Option<Mapping> {
-    Mapping::named(offset?.get(MARK)?.as_str()?)
+    let cursor = Cursor::of_offset(offset, scan.mode, &scan.zone()).map_err(Failure::other)?;
+    to_axis(connection, scan, cursor).await
 }
 
-/// The place of a table without an offset, on the axis of `scan`.
-pub async fn initial(
+/// Its writer had a session in UTC, so the time of a `TIMESTAMP` is the instant. Other timestamps had the zone of the
+/// URL, unless `db.timezone` was set.
+async fn convert_legacy(
+    address: &Address,
+    connection: &mut Connection,
+    scan: &Scan,
+    offset: &Position,
+) -> Result<Cursor, Failure> {
+    let is_local = scan.times.first().is_some_and(|index| scan.columns[*index].kind == SqlType::Local);
+    let zone = address.zone().or_else(|| Zone::named(address.url_zone()?)).filter(|_| is_local);
+    let mut cursor =
+        Cursor::of_offset(offset, scan.mode, &zone.unwrap_or(Zone::UTC)).map_err(Failure::other)?;
+
+    // The zone of the session moves only some of the columns, so the rows have another order. An earlier place can only
+    // repeat rows.
+    if let Some(time) = &mut cursor.time
+        && address.dialect == Dialect::MySql
+        && scan.has_mixed_times()
+    {
+        *time -= (clock::to_server(connection, *time).await? - *time).abs();
+    }
+    Ok(cursor)
+}
+
+/// The place of a table without an offset.
+async fn initial(
     settings: &Settings,
     address: &Address,
     connection: &mut Connection,
@@ -30,7 +67,7 @@ pub async fn initial(
     let now = clock::earliest(connection, address, scan, now).await?;
     let now = shown(connection, scan, Cursor { time: Some(now), id: None }).await?;
     let initial = Cursor::initial(settings, &scan.zone(), now.time.unwrap_or_default());
-    translate(connection, initial, scan, scan).await
+    to_axis(connection, scan, initial).await
 }
 
 /// From the axis of `scan` to the time that its session shows.
@@ -43,24 +80,14 @@ pub async fn shown(connection: &mut Connection, scan: &Scan, cursor: Cursor) -> 
     }
 }
 
-/// From the time that the session of `writer` shows to the axis of `reader`.
-pub async fn translate(
-    connection: &mut Connection,
-    cursor: Cursor,
-    writer: &Scan,
-    reader: &Scan,
-) -> Result<Cursor, Failure> {
-    let Some(time) = cursor.time.filter(|_| connection.dialect == Dialect::MySql) else { return Ok(cursor) };
-
-    let time = match (writer.axis(), reader.axis()) {
-        // The zone of the session moves only some of the columns, so the rows have another order.
-        _ if reader.has_mixed_times() && writer.mapping() != reader.mapping() => {
-            time - (clock::to_server(connection, time).await? - time).abs()
+/// The inverse of [`shown`].
+async fn to_axis(connection: &mut Connection, scan: &Scan, cursor: Cursor) -> Result<Cursor, Failure> {
+    match (cursor.time, scan.axis()) {
+        (Some(time), Axis::HiddenUtc) => {
+            Ok(Cursor { time: Some(clock::from_server(connection, time).await?), ..cursor })
         }
-        (Axis::HiddenUtc, _) => clock::from_server(connection, time).await?,
-        _ => time,
-    };
-    Ok(Cursor { time: Some(time), ..cursor })
+        _ => Ok(cursor),
+    }
 }
 
 /// The place after a change of the columns. A `DATETIME` that becomes a `TIMESTAMP` keeps its clock time.
@@ -75,5 +102,5 @@ pub async fn carry_over(
     }
 
     let cursor = shown(connection, old, cursor).await?;
-    translate(connection, cursor, new, new).await
+    to_axis(connection, new, cursor).await
 }

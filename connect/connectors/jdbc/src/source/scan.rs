@@ -5,12 +5,11 @@ use super::{
     fields::{Decoder, remedy},
     keys,
     order::Order,
-    resume::MARK,
     tables::Input,
 };
 use crate::{
     database::{Address, Column, Failure, Row, SqlType},
-    mapping::Mapping,
+    mapping::{JAVA, MARK},
     rest::Rest,
     time::{self, Zone},
 };
@@ -45,7 +44,6 @@ pub enum Axis {
 
 pub struct Scan {
     pub input: Input,
-    /// With the types of the mapping.
     pub columns: Vec<Column>,
     pub mode: Mode,
     pub decoder: Decoder,
@@ -67,18 +65,16 @@ impl Scan {
         address: &Address,
         input: &Input,
         columns: &[Column],
-        mapping: Mapping,
     ) -> Result<Self, Vec<Problem>> {
         let mode = Mode::of(settings);
-        let decoder = Decoder::of(settings, address, mapping);
-        let columns: Vec<Column> = columns.iter().map(mapping.source_column).collect();
+        let decoder = Decoder::of(settings, address);
 
-        let order = Order { settings, address, input, columns: &columns };
+        let order = Order { settings, address, input, columns };
         let (times, id) = match (order.times(mode), order.id(mode)) {
             (Ok(times), Ok(id)) => (times, id),
             (times, id) => return Err(times.err().into_iter().chain(id.err()).collect()),
         };
-        let mut schema = (mapping.row_schema)(&decoder, &columns);
+        let mut schema = decoder.row_schema(columns);
         if let Input::Table(table) = input {
             schema = schema.named(&table.name);
         }
@@ -95,7 +91,7 @@ impl Scan {
             times,
             id,
             decoder,
-            columns,
+            columns: columns.to_vec(),
         })
     }
 
@@ -124,10 +120,6 @@ impl Scan {
         Schema { kind: Kind::Struct(fields.collect()), ..Schema::clone(&self.schema) }
     }
 
-    pub fn mapping(&self) -> Mapping {
-        self.decoder.times.mapping
-    }
-
     pub fn axis(&self) -> Axis {
         if self.times.first().is_some_and(|index| self.columns[*index].kind == SqlType::Local) {
             Axis::Clock
@@ -152,7 +144,7 @@ impl Scan {
     /// The time of `cursor` is as the session shows it.
     pub fn offset(&self, cursor: Cursor) -> Position {
         let mut offset = cursor.offset(self.mode, &self.zone());
-        offset.insert(MARK.to_owned(), self.mapping().name.into());
+        offset.insert(MARK.to_owned(), JAVA.into());
         offset
     }
 

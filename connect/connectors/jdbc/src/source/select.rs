@@ -8,7 +8,7 @@ use super::{
 };
 use crate::{
     database::{Dialect, Parameter, Statement},
-    legacy, time,
+    time,
 };
 use bigdecimal::BigDecimal;
 
@@ -94,18 +94,6 @@ impl Scan {
         (!cases.is_empty()).then_some(Statement { sql, parameters: bound.parameters })
     }
 
-    /// Selects a row at a place, whose time is as the session shows it.
-    pub fn row_at(&self, cursor: Cursor) -> Statement {
-        let mut bound = self.bound();
-        let time =
-            self.time("").zip(cursor.time).map(|(name, time)| format!("{name} = {}", bound.time(time)));
-        let id = self.id.zip(cursor.id).map(|(index, id)| format!("{} = {}", self.name(index), bound.id(id)));
-
-        let conditions: Vec<String> = time.into_iter().chain(id).collect();
-        let sql = format!("SELECT '' FROM {} WHERE {} LIMIT 1", self.source(), conditions.join(" AND "));
-        Statement { sql, parameters: bound.parameters }
-    }
-
     pub fn greatest_id(&self) -> Statement {
         let id = self.name(self.id.expect("the mode has an id"));
         Statement::new(format!("SELECT CONCAT(MAX({id})) FROM {}", self.source()), &[])
@@ -152,10 +140,6 @@ impl Scan {
     fn all_rows(&self) -> String {
         let suffix = &self.suffix;
         let dialect = self.decoder.dialect;
-        if legacy::continues_condition(&words(suffix)) {
-            return format!("{} WHERE TRUE {suffix}", self.source());
-        }
-
         match &self.input {
             Input::Table(table) => format!("{} {suffix}", table.quoted(dialect)),
             Input::Query(query) => {

@@ -13,8 +13,7 @@ use super::{
 };
 use crate::{
     database::{Address, Column, Connection, Failure},
-    legacy::{resume::Resume, source::Decision},
-    mapping::Mapping,
+    mapping::{JAVA, mark_of},
     time::SECOND,
 };
 use klamm_connect_api::{
@@ -76,7 +75,6 @@ pub struct Table {
 struct Progress {
     /// As the database has described them for `scan`.
     columns: Vec<Column>,
-    decision: Decision,
     scan: Scan,
     /// After the last batch that the worker got.
     cursor: Cursor,
@@ -99,7 +97,7 @@ impl Table {
         }
 
         let described = input.describe(settings, &context.connector);
-        let contract = Contract::load(settings, context, &input, &partitions, offset.as_ref()).await?;
+        let contract = Contract::load(settings, context, &input, &partitions[0], offset.as_ref()).await?;
         Ok(Self {
             input,
             is_missing: false,
@@ -133,11 +131,10 @@ impl Table {
         let mut progress = match &self.progress {
             None => self.resume(settings, address, connection, columns).await?,
             Some(old) if old.columns != columns => {
-                let scan = self.scan(settings, address, &columns, old.scan.mapping())?;
-                connection.set_mapping(scan.mapping()).await?;
+                let scan = self.scan(settings, address, &columns)?;
                 let cursor = resume::carry_over(connection, old.cursor, &old.scan, &scan).await?;
 
-                Progress { columns, decision: old.decision, scan, cursor }
+                Progress { columns, scan, cursor }
             }
             Some(_) => return self.read(settings, address, connection, batches).await,
         };
@@ -190,14 +187,14 @@ impl Table {
         known: KnownColumns,
         mut progress: Progress,
     ) -> Result<(), Failure> {
-        let Progress { decision, scan, cursor, .. } = &mut progress;
+        let Progress { scan, cursor, .. } = &mut progress;
         self.remarks.save_news().await?;
         self.contract.apply(settings, &known, scan);
-        self.contract.settle(*decision, known, scan).await?;
+        self.contract.settle(known, scan).await?;
 
-        // The mark gives the offset one meaning, also for workers that read no notes.
+        // This stores a converted offset, so that the connector then runs without `klamm.mapping`.
         let needs_mark = self.progress.is_none() && (self.offset.is_some() || scan.mode == Mode::Bulk);
-        if needs_mark && resume::mark_of(self.offset.as_ref()) != Some(decision.mapping) {
+        if needs_mark && mark_of(self.offset.as_ref()) != Some(JAVA) {
             let mut marked = self.offset.clone().unwrap_or_default();
             marked.extend(scan.offset(resume::shown(connection, scan, *cursor).await?));
             self.offsets.put(self.partition.clone(), marked).await?;
@@ -207,14 +204,8 @@ impl Table {
         Ok(())
     }
 
-    fn scan(
-        &self,
-        settings: &Settings,
-        address: &Address,
-        columns: &[Column],
-        mapping: Mapping,
-    ) -> Result<Scan, Failure> {
-        Scan::new(settings, address, &self.input, columns, mapping).map_err(|problems| {
+    fn scan(&self, settings: &Settings, address: &Address, columns: &[Column]) -> Result<Scan, Failure> {
+        Scan::new(settings, address, &self.input, columns).map_err(|problems| {
             Failure::other(problems.iter().map(ToString::to_string).collect::<Vec<_>>().join("; "))
         })
     }
@@ -226,25 +217,9 @@ impl Table {
         connection: &mut Connection,
         columns: Vec<Column>,
     ) -> Result<Progress, Failure> {
-        let java = self.scan(settings, address, &columns, Mapping::JAVA)?;
-        let legacy = self.scan(settings, address, &columns, Mapping::LEGACY).ok();
-        let resume = Resume {
-            settings,
-            address,
-            topic: &self.topic,
-            offset: self.offset.as_ref(),
-            history: &self.contract.history,
-            is_inherited: self.contract.has_unmarked_past,
-            java: &java,
-            legacy: legacy.as_ref(),
-        };
-
-        let decision = self.contract.decide(&resume, connection).await?;
-        let scan = self.scan(settings, address, &columns, decision.mapping)?;
-        connection.set_mapping(decision.mapping).await?;
-
-        let cursor = resume.cursor(connection, &scan).await?;
-        Ok(Progress { columns, decision, scan, cursor })
+        let scan = self.scan(settings, address, &columns)?;
+        let cursor = resume::stored(settings, address, connection, &scan, self.offset.as_ref()).await?;
+        Ok(Progress { columns, scan, cursor })
     }
 
     async fn read(
@@ -265,7 +240,6 @@ impl Table {
 
         let mode = scan.mode;
         let mut cursor = *sent;
-        connection.set_mapping(scan.mapping()).await?;
 
         let mut end = 0;
         if mode.has_time() {

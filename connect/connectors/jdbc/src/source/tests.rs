@@ -1,6 +1,6 @@
 //! The source on recorded catalogs and rows.
 
-use super::{Cursor, Input, Scan, columns::KnownColumns};
+use super::{columns::KnownColumns, cursor::Cursor, scan::Scan, tables::Input};
 use crate::database::{Column, Dialect, recorded};
 use klamm_connect_api::{Position, Remarks};
 use klamm_connect_core::evolution::ColumnChange::{self, Converted, Renamed, Replaced};
@@ -10,17 +10,17 @@ fn polls() -> Vec<(Scan, Json)> {
     let mut polls = Vec::new();
     for (dialect, server) in recorded::servers() {
         for case in server["polls"].as_array().unwrap() {
-            let (settings, address, mapping) = recorded::connector(case);
+            let (settings, address) = recorded::connector(case);
             let input = Input::Table(recorded::table(dialect, case));
             let columns = recorded::columns(dialect, &server["catalogs"][case["catalog"].as_str().unwrap()]);
-            polls.push((Scan::new(&settings, &address, &input, &columns, mapping).unwrap(), case.clone()));
+            polls.push((Scan::new(&settings, &address, &input, &columns).unwrap(), case.clone()));
         }
     }
     polls
 }
 
 #[tokio::test]
-async fn a_row_keeps_its_schema_and_values_in_both_mappings() {
+async fn a_row_keeps_its_schema_and_values() {
     for (mut scan, case) in polls() {
         let (data, ..) = scan.record(&recorded::row(&case["row"]), &Remarks::default()).unwrap();
         let bytes = recorded::converter().encode("t", &data).await.unwrap().unwrap();

@@ -1,5 +1,5 @@
 //! A whole record that is one Avro decimal, which Confluent writes without a length and 309b13e5 with one
-//! (docs/internals/mappings.md).
+//! (docs/internals/connect.md).
 //! That is the last version whose records need this module.
 
 use super::{avro, unreadable};

@@ -44,8 +44,6 @@ const LOOK_UP_MAX: Duration = Duration::from_secs(2);
 pub struct Received {
     pub origin: Origin,
     pub record: Record,
-    /// See [`klamm_connect_api::is_foreign`].
-    pub is_foreign: bool,
 }
 
 #[derive(Default)]
@@ -248,11 +246,10 @@ impl<'a> Consumer<'a> {
 
                 let lineage = &self.topics[&partition.0].lineage;
                 let generation = lineage.generation_at(PartitionIndex(partition.1), record.offset);
-                let is_foreign = rest.is_foreign(offset);
                 self.pass(&partition, offset, offset + 1);
 
                 let origin = Origin { partition, offset, log, leader_epoch, generation, logged: None };
-                batch.records.push(Received { origin, record, is_foreign });
+                batch.records.push(Received { origin, record });
             } else {
                 let next = rest.next;
                 self.pass(&partition, next, next);

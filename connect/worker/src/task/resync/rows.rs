@@ -83,7 +83,6 @@ impl<'a> TableRows<'a> {
         let received = Received {
             origin: Origin { partition: (topic, 0), ..Origin::default() },
             record: klamm_records::Record { offset: Offset(0), timestamp, key, value, headers },
-            is_foreign: false,
         };
         passed(self.of_sink.decode(self.run, &received).await?)
     }

@@ -16,7 +16,7 @@ use crate::{
 };
 use klamm_connect_api::{
     Copies, CopyTable, Depth, Error, Lookup, MemoryShare, Offsets, Origin, Page, Result, RowId, SinkRecord,
-    SinkTask, StoredRow, async_trait, is_foreign,
+    SinkTask, StoredRow, async_trait,
 };
 use klamm_connect_core::evolution::{COLUMNS_HEADER, writer_of};
 use klamm_records::Record;
@@ -106,14 +106,11 @@ async fn bounds(cluster: &Cluster, topics: &[Str]) -> Result<Spans> {
 fn unpack(fetched: Fetched) -> Records {
     let partition = (Arc::from(&*fetched.partition.0), fetched.partition.1.0);
     let origin = Origin { partition, ..Origin::default() };
-    let batches = fetched.batches().iter().map(|batch| batch.header());
-    let batches = Vec::from_iter(batches.map(|header| (header.next_offset(), is_foreign(header))));
 
     Box::new(fetched.into_records().map(move |record| {
         let record = record.map_err(error)?;
-        let batch = batches.get(batches.partition_point(|(end, _)| *end <= record.offset));
         let origin = Origin { offset: record.offset.0, ..origin.clone() };
-        Ok(Received { origin, record, is_foreign: batch.is_some_and(|(_, is_foreign)| *is_foreign) })
+        Ok(Received { origin, record })
     }))
 }
 
