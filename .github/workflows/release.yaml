@@ -150,7 +150,7 @@ jobs:
       run: |
         placeholder=$(sed -n 's/^  registry: //p' charts/klamm/values.yaml)
         sed -i -e "s|$placeholder|$REGISTRY|" -e '/^ *# Placeholder:/d' charts/klamm/values.yaml manifests/*.yaml
-        cp manifests/{install,crds,operator,uninstall}.yaml release
+        cp manifests/{install,crds,operator}.yaml release
         helm package charts/klamm --destination release
         helm registry login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$GH_TOKEN"
         helm push "release/klamm-$VERSION.tgz" "oci://$REGISTRY/charts"

@@ -32,7 +32,7 @@ pub async fn install() -> Result<Space> {
     }
 
     let mut helm = Command::new("helm");
-    helm.args(["template", "klamm", CHART, "--no-hooks", "--kube-version=1.30.0", "-n", space.name()]);
+    helm.args(["template", "klamm", CHART, "--kube-version=1.30.0", "-n", space.name()]);
     helm.arg(format!("--set=externalMetrics=true,namespaces={{{}}}", listed.join(",")));
     let manifest = inside::output(&mut helm).await?;
 

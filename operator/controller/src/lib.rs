@@ -35,7 +35,6 @@ mod schemas;
 mod silent_peers;
 mod standby;
 mod topics;
-mod uninstall;
 mod users;
 mod watch;
 mod watch_state;
@@ -43,5 +42,5 @@ mod workers;
 
 pub use metric_registry::MetricDefinition;
 pub use metrics::metric_definitions;
-pub use options::{Command, Options};
+pub use options::Options;
 pub use run::run;

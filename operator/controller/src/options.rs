@@ -1,24 +1,21 @@
 //! Command line options and environment variables.
 
 use crate::watch_state::ALL;
-use clap::{Parser, Subcommand};
+use clap::Parser;
 use std::{collections::BTreeSet, net::SocketAddr};
 
 /// Runs Kafka clusters on Kubernetes: creates and updates the brokers of Cluster resources and the topics of Topic resources
 #[derive(Clone, Debug, Parser)]
 #[command(name = "klamm-operator", version)]
 pub struct Options {
-    /// Command to run in place of the operator
-    #[command(subcommand)]
-    pub command: Option<Command>,
     /// Namespaces to watch, separated by commas; * for all. Default: the operator's own namespace
-    #[arg(long, global = true, env = "KLAMM_WATCH_NAMESPACES", value_delimiter = ',')]
+    #[arg(long, env = "KLAMM_WATCH_NAMESPACES", value_delimiter = ',')]
     pub watch_namespaces: Vec<String>,
     /// Namespace of the operator, which contains its Lease
-    #[arg(long, global = true, env = "KLAMM_NAMESPACE")]
+    #[arg(long, env = "KLAMM_NAMESPACE")]
     pub namespace: Option<String>,
     /// Name of this process in the Lease. Default: the host name
-    #[arg(long, global = true, env = "KLAMM_IDENTITY")]
+    #[arg(long, env = "KLAMM_IDENTITY")]
     pub identity: Option<String>,
     /// Registry of the brokers' images
     #[arg(long, env = "KLAMM_IMAGE_REGISTRY", default_value = "ghcr.io/klamm")]
@@ -36,14 +33,8 @@ pub struct Options {
     #[arg(long, env = "KLAMM_EXTERNAL_METRICS_LISTENER")]
     pub external_metrics_listener: Option<SocketAddr>,
     /// Log filter, for example info or klamm_controller=debug
-    #[arg(long, global = true, env = "KLAMM_LOG", default_value = "info,kube=warn")]
+    #[arg(long, env = "KLAMM_LOG", default_value = "info,kube=warn")]
     pub log: String,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Subcommand)]
-pub enum Command {
-    /// Remove the finalizers that the first operators have added to Topics. Stop the operator first
-    Uninstall,
 }
 
 impl Options {

@@ -1,13 +1,13 @@
 //! Startup and shutdown of the process.
 
 use crate::{
-    Command, Options,
+    Options,
     autoscaling::Autoscaling,
     context::Context,
     health::{self, Health},
     lease::Lease,
     metrics::Metrics,
-    uninstall, watch,
+    watch,
 };
 use anyhow::{Context as _, Result, bail};
 use futures::{FutureExt, future::join};
@@ -28,16 +28,13 @@ use tracing::info;
 /// server ends each watch before it, after 290 s.
 const SILENCE_MAX: Duration = Duration::from_secs(330);
 
-/// Runs the operator until SIGTERM, SIGINT or the loss of the Lease, or runs the command of the options.
+/// Runs the operator until SIGTERM, SIGINT or the loss of the Lease.
 ///
 /// # Errors
 /// Fails if Kubernetes cannot be reached, the HTTP port is in use, or the Lease is lost.
 pub async fn run(options: Options) -> Result<()> {
     let metrics = Arc::new(Metrics::default());
     let (client, namespace, identity) = kubernetes(&options, &metrics).await?;
-    if options.command == Some(Command::Uninstall) {
-        return uninstall::run(&client, &options.namespaces(&namespace), namespace.clone(), identity).await;
-    }
 
     let listener = klamm_world::real::listen(options.http_listener)
         .with_context(|| format!("cannot listen on {}", options.http_listener))?;
@@ -51,10 +48,6 @@ pub async fn run(options: Options) -> Result<()> {
         outcome = lead(&options, &namespace, client.clone(), identity, &lease, &health, stopping.clone()) => outcome,
         () = shutdown_deadline(stopping) => Ok(()), // it has no Lease yet, or its controllers are still stopping
     };
-    if outcome.is_ok() {
-        uninstall::release_if_namespace_is_deleted(&client, &options.namespaces(&namespace), &namespace)
-            .await;
-    }
     lease.release().await;
     http.abort();
     info!("stopped");

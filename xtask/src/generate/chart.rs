@@ -12,7 +12,6 @@ const CHART: &str = "charts/klamm";
 const INSTALL: &str = "manifests/install.yaml";
 const CRDS: &str = "manifests/crds.yaml";
 const OPERATOR: &str = "manifests/operator.yaml";
-const UNINSTALL: &str = "manifests/uninstall.yaml";
 const NAMESPACE: &str = "klamm-system";
 
 const HEAD: &str = "# The operator of Klamm for all namespaces: kubectl apply --server-side -f install.yaml
@@ -31,14 +30,6 @@ const OPERATOR_HEAD: &str = "# The operator of Klamm for all namespaces, without
 # Rendered from charts/klamm by `cargo xtask gen chart`.
 ";
 
-const UNINSTALL_HEAD: &str = "# Removes the finalizers that the first operators have added to Topics. Later operators remove them by themselves.
-#   kubectl -n klamm-system delete deployment klamm-operator
-#   kubectl apply --server-side -f uninstall.yaml
-#   kubectl -n klamm-system wait --for=condition=Complete job/klamm-operator-uninstall --timeout=5m
-#   kubectl delete -f uninstall.yaml
-# Rendered from charts/klamm by `cargo xtask gen chart`. `helm uninstall` does this by itself.
-";
-
 pub fn generate() -> Result<Generated> {
     let crds = crds::generate()?.files.into_iter().map(|(_, yaml)| kept(&yaml));
     let crds = crds.collect::<Vec<_>>().join("---\n");
@@ -52,7 +43,6 @@ pub fn generate() -> Result<Generated> {
         "deployment",
     ])?;
     let namespace = format!("apiVersion: v1\nkind: Namespace\nmetadata:\n  name: {NAMESPACE}\n");
-    let uninstall = format!("{UNINSTALL_HEAD}{}", render(&["uninstall"])?);
     let files = vec![
         (
             PathBuf::from(CHART).join("templates/crds.yaml"),
@@ -62,7 +52,6 @@ pub fn generate() -> Result<Generated> {
         (PathBuf::from(INSTALL), format!("{HEAD}{namespace}---\n{crds}---\n{operator}")),
         (PathBuf::from(CRDS), format!("{CRDS_HEAD}{crds}")),
         (PathBuf::from(OPERATOR), format!("{OPERATOR_HEAD}{namespace}---\n{operator}")),
-        (PathBuf::from(UNINSTALL), uninstall),
     ];
     Ok(Generated { files, folder: None })
 }

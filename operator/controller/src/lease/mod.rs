@@ -11,10 +11,7 @@ use k8s_openapi::{
     apimachinery::pkg::apis::meta::v1::MicroTime,
     jiff::Timestamp,
 };
-use kube::{
-    Api, Client,
-    api::{DeleteParams, ObjectMeta},
-};
+use kube::{Api, Client, api::ObjectMeta};
 use std::time::Duration;
 use timing::{ATTEMPT_MAX, DURATION, Expiry, NextAction, Renewal};
 use tokio::time::{Instant, timeout};
@@ -115,13 +112,6 @@ impl Lease {
             self.api.replace(NAME, &managers::posts(managers::LEASE), &lease).await?;
         }
         Ok(())
-    }
-
-    /// Deletes the Lease when the operator is uninstalled.
-    pub(crate) async fn delete(&self) {
-        if let Err(error) = self.api.delete(NAME, &DeleteParams::default()).await {
-            warn!(%error, lease = NAME, "cannot delete the Lease");
-        }
     }
 
     /// Writes this process as holder. Fails if another client has changed the Lease since it was read.
