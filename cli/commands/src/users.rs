@@ -9,7 +9,7 @@ use clap::{Args, Subcommand, ValueEnum};
 use klamm_sdk::UserInfo;
 use klamm_security::scram;
 use serde_json::json;
-use std::{io::Read, path::PathBuf};
+use std::path::PathBuf;
 
 #[derive(Args)]
 pub struct Arguments {
@@ -88,13 +88,9 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<()> {
 }
 
 fn read_password(file: PathBuf) -> anyhow::Result<String> {
-    let mut text = String::new();
-    let read = match file.to_str() {
-        Some("-") => std::io::stdin().read_to_string(&mut text),
-        _ => std::fs::File::open(&file).and_then(|mut file| file.read_to_string(&mut text)),
-    };
-    read.with_context(|| format!("cannot read {}", file.display()))?;
-    let password = text.trim_start_matches('\u{feff}').trim_end_matches(['\r', '\n']);
+    let bytes = crate::input::read(&file).with_context(|| format!("cannot read {}", file.display()))?;
+    let text = klamm_types::decode_text(&bytes).with_context(|| file.display().to_string())?;
+    let password = text.trim_end_matches(['\r', '\n']);
     if password.is_empty() {
         bail!("{} has no password", file.display());
     }

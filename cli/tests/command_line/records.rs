@@ -76,11 +76,6 @@ fn files_from_windows_give_the_records_of_clean_ones() {
 
     home.succeed("produce lines --whole", &utf16);
     assert_eq!(home.run("consume lines --offset 6 --to-end -F %s", b"").stdout, utf16);
-    let error = home.fail("produce lines", &utf16[..utf16.len() - 1]);
-    assert!(
-        error.contains("after 1 record") && error.contains("line 2") && error.contains("UTF-16"),
-        "{error}"
-    );
     assert!(
         String::from_utf8_lossy(&home.run("produce lines", b"a\rb\r").stderr)
             .contains("CR alone ends no line")

@@ -4,6 +4,7 @@
 
 pub use crate::worker_file::check_worker;
 use crate::{Problem, Settings, Severity};
+use klamm_types::{NotText, decode_text, decode_with_nulls};
 use serde_json::Value;
 use std::collections::BTreeMap;
 
@@ -27,15 +28,20 @@ impl File {
     #[must_use]
     pub fn read(name: &str, bytes: &[u8]) -> Self {
         let mut file = Self { name: name.to_owned(), is_readable: true, ..Self::default() };
-        match klamm_types::decode_text_or_latin1(bytes)
-            .map(|text| text.replace("\r\n", "\n").replace('\r', "\n"))
-        {
-            Ok(text) if text.starts_with("{\\rtf") || text.starts_with("PK\u{3}") => {
-                file.refuse("is a document of a word processor; save it as plain text".to_owned());
+        let text = decode_with_nulls(bytes).replace("\r\n", "\n").replace('\r', "\n");
+        if text.starts_with("{\\rtf") || text.starts_with("PK\u{3}") {
+            file.refuse("is a document of a word processor; save it as plain text".to_owned());
+        } else if text.trim_start().starts_with('{') {
+            match decode_text(bytes) {
+                Ok(_) => file.read_json(&text),
+                Err(error) => file.refuse(error.to_string()),
             }
-            Ok(text) if text.trim_start().starts_with('{') => file.read_json(&text),
-            Ok(text) => logical_lines(&text).iter().for_each(|(number, line)| file.read_line(*number, line)),
-            Err(error) => file.refuse(error.to_string()),
+        } else {
+            let lines = logical_lines(&text);
+            match lines.iter().find(|(_, line)| line.contains('\0')) {
+                Some(&(line, _)) => file.refuse(NotText { line }.to_string()),
+                None => lines.iter().for_each(|(number, line)| file.read_line(*number, line)),
+            }
         }
         file
     }
@@ -65,17 +71,16 @@ impl File {
     }
 
     fn read_json(&mut self, text: &str) {
-        let mended = || serde_json::from_str(&text.replace(&SMART_QUOTES[..3], "\"").replace('\u{a0}', " "));
-        let document: Value = match serde_json::from_str(text).map_err(|error| (error, mended())) {
+        let document: Value = match serde_json::from_str(text) {
             Ok(document) => document,
-            Err((_, Ok(document))) => {
-                self.problems.push(Problem::warning(
-                    "the file",
-                    "has typographic quotes or spaces; they count as plain ones",
-                ));
-                document
+            Err(error) => {
+                let hint = if text.contains(SMART_QUOTES) || text.contains('\u{a0}') {
+                    "; replace its typographic quotes or spaces by plain ones"
+                } else {
+                    ""
+                };
+                return self.refuse(format!("is not valid JSON: {error}{hint}"));
             }
-            Err((error, _)) => return self.refuse(format!("is not valid JSON: {error}")),
         };
         self.initial_state = document["initial_state"].as_str().map(str::to_owned);
         let config = document["config"].as_object().or(document.as_object());
@@ -234,10 +239,21 @@ mod tests {
     #[test]
     fn json_has_both_forms() {
         let expected = Settings::from([("name", "a"), ("tasks.max", "2")]);
-        for text in [r#"{"name":"a","tasks.max":2}"#, "{“name”:“a”,“config”:{“tasks.max”:“2”}}"]
-        {
+        for text in [r#"{"name":"a","tasks.max":2}"#, r#"{"name":"a","config":{"tasks.max":"2"}}"#] {
             assert_eq!(File::read("f", text.as_bytes()).settings, expected);
         }
         assert!(File::read("f", b"{\n\"name\": \"a\",}").report()[0].contains("line 2"));
+        assert!(File::read("f", "{“name”:“a”}".as_bytes()).report()[0].contains("typographic quotes"));
+    }
+
+    #[test]
+    fn only_comments_may_be_in_another_encoding() {
+        let file = File::read("f", b"# J\xfcrgen\r\nname=\xc3\xbc\r\n");
+        assert_eq!(file.settings, Settings::from([("name", "ü")]));
+        assert!(file.problems.is_empty());
+        for bytes in [&b"# \xfc\nname=\xfc"[..], b"{\n\"name\": \"\xfc\"}"] {
+            let report = File::read("f", bytes).report();
+            assert_eq!(report, ["f: error: the file: line 2 is not UTF-8; save the file as UTF-8"]);
+        }
     }
 }

@@ -1,6 +1,6 @@
 //! The values that the runs write: the lines of a file, or generated text.
 
-use crate::produce::text::Text;
+use crate::produce::text::{self, Encoding};
 use anyhow::ensure;
 use std::{
     fs::File,
@@ -46,9 +46,9 @@ impl Records {
         Self::of_input(File::open(file)?)
     }
 
-    fn of_input(input: impl Read) -> anyhow::Result<Self> {
+    fn of_input(input: impl Read + Send) -> anyhow::Result<Self> {
         let mut bytes = Vec::new();
-        Text::following_mark(input).take(SAMPLE_BYTES_MAX as u64).read_to_end(&mut bytes)?;
+        text::decode(input, Encoding::Auto).take(SAMPLE_BYTES_MAX as u64).read_to_end(&mut bytes)?;
         if bytes.len() == SAMPLE_BYTES_MAX {
             let end = bytes.iter().rposition(|byte| *byte == b'\n');
             ensure!(
@@ -96,8 +96,8 @@ mod tests {
             let records = Records::of_input(file).unwrap();
             assert_eq!(records.cycle().take(3).collect::<Vec<_>>(), [&b"a"[..], b"bc", b"a"]);
         }
-        for (file, cause) in [(&b"\n\r\n"[..], "no records"), (b"\xff\xfea", "UTF-16")] {
-            assert!(Records::of_input(file).is_err_and(|error| error.to_string().contains(cause)));
-        }
+        assert!(
+            Records::of_input(&b"\n\r\n"[..]).is_err_and(|error| error.to_string().contains("no records"))
+        );
     }
 }

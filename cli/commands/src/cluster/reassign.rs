@@ -148,7 +148,7 @@ async fn plan(cluster: &Cluster, arguments: &Arguments, layout: &Layout) -> anyh
 }
 
 fn read(file: &Path) -> anyhow::Result<Replicas> {
-    let parsed: File = serde_json::from_str(&klamm_types::decode_text_or_latin1(&std::fs::read(file)?)?)?;
+    let parsed: File = serde_json::from_str(&klamm_types::decode_text(&std::fs::read(file)?)?)?;
     let mut targets = Replicas::new();
     for Entry { topic, partition, replicas, log_dirs } in parsed.partitions {
         ensure!(

@@ -18,8 +18,8 @@ use klamm_records::Compression;
 use klamm_world::real::platform;
 use lines::Chunks;
 use sender::Sender;
-use std::time::Duration;
-use text::{Encoding, Text};
+use std::{io::IsTerminal, time::Duration};
+use text::Encoding;
 use tokio::time::{Instant, timeout};
 
 /// All batches are sent when no line has arrived for this time,
@@ -114,7 +114,9 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<()> {
 
 async fn produce(sender: &mut Sender<'_>, arguments: &Arguments) -> anyhow::Result<()> {
     let line_bytes_max = if arguments.json { JSON_LINE_BYTES_MAX } else { LINE_BYTES_MAX };
-    let input = Text::new(std::io::stdin(), arguments.input_encoding());
+    // Nobody types a mark, and the search for one would hold back a short first line.
+    let encoding = if std::io::stdin().is_terminal() { Encoding::Bytes } else { arguments.input_encoding() };
+    let input = text::decode(std::io::stdin(), encoding);
     let mut chunks = Chunks::new(input, line_bytes_max, arguments.whole).spawn();
     let bar = platform::file_length(std::io::stdin()).map(|total| (Bar::new("producing"), total));
     let (mut read, mut sealed_at) = (0, Instant::now());

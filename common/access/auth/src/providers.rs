@@ -2,7 +2,7 @@
 //! Programs call this at their start. It reads the real environment and files, so simulated code must not.
 
 use klamm_settings::parse_properties;
-use klamm_types::decode_text_or_latin1;
+use klamm_types::decode_text;
 use std::{collections::BTreeMap, path::Path};
 
 const SETTING: &str = "config.providers";
@@ -89,7 +89,7 @@ impl Provider {
                 let value = pairs.map_err(|reason| format!("{path}: {reason}"))?.remove(key);
                 value.ok_or_else(|| format!("{path} has no key {key}"))
             }
-            Self::Directory => decode_text_or_latin1(&read(&Path::new(path).join(key))?)
+            Self::Directory => decode_text(&read(&Path::new(path).join(key))?)
                 .map_err(|error| format!("{path}/{key}: {error}")),
         }
     }

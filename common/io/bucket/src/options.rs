@@ -1,7 +1,8 @@
 //! Credentials and addresses of a store.
 
 use klamm_security::redaction::{Secrets, is_secret_name};
-use std::{collections::BTreeMap, fmt, fs, path::Path};
+use klamm_types::decode_text;
+use std::{collections::BTreeMap, fmt, fs, io, path::Path};
 
 const PREFIXES: [&str; 3] = ["AWS_", "GOOGLE_", "AZURE_"];
 
@@ -19,8 +20,9 @@ pub struct Options(BTreeMap<String, String>);
 impl Options {
     #[must_use]
     pub fn from_environment() -> Self {
-        let text =
-            std::env::vars_os().filter_map(|(n, v)| Some((n.into_string().ok()?, v.into_string().ok()?)));
+        // A value from a Secret of Kubernetes is the content of a file.
+        let text = std::env::vars_os()
+            .filter_map(|(n, v)| Some((n.into_string().ok()?, decode_text(v.as_encoded_bytes()).ok()?)));
         let of_stores = text.filter(|(name, _)| PREFIXES.iter().any(|prefix| name.starts_with(prefix)));
         of_stores.fold(Self::default(), |options, (name, value)| options.with(name, value))
     }
@@ -35,7 +37,7 @@ impl Options {
             let entry = entry.map_err(|error| failed(folder, error))?;
             let (name, path) = (entry.file_name().to_string_lossy().into_owned(), entry.path());
             if !name.starts_with('.') && path.is_file() {
-                files = files.with(name, fs::read_to_string(&path).map_err(|error| failed(&path, error))?);
+                files = files.with(name, read_text(&path).map_err(|error| failed(&path, error))?);
             }
         }
 
@@ -50,10 +52,10 @@ impl Options {
         Ok(self)
     }
 
-    /// An empty value changes nothing. A BOM and white space around the value are dropped.
+    /// An empty value changes nothing. White space around the value is dropped.
     #[must_use]
     pub fn with(mut self, name: impl AsRef<str>, value: impl AsRef<str>) -> Self {
-        let value = value.as_ref().trim_start_matches('\u{feff}').trim();
+        let value = value.as_ref().trim();
         if !value.is_empty() {
             self.0.insert(name.as_ref().to_ascii_uppercase().replace('-', "_"), value.to_owned());
         }
@@ -101,6 +103,10 @@ impl Options {
     }
 }
 
+pub(crate) fn read_text(file: &Path) -> io::Result<String> {
+    decode_text(&fs::read(file)?).map_err(io::Error::other)
+}
+
 impl fmt::Debug for Options {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_set().entries(self.0.keys()).finish()
@@ -117,6 +123,9 @@ mod tests {
         fs::create_dir_all(folder.join("..data")).unwrap();
         fs::write(folder.join("aws-secret-access-key"), "\u{feff}hunter2hunter2\r\n").unwrap();
         let options = Options::default().with("AWS_SECRET_ACCESS_KEY", "old").with_folder(&folder).unwrap();
+        fs::write(folder.join("aws-secret-access-key"), b"caf\xe9").unwrap();
+        let error = Options::default().with_folder(&folder).unwrap_err();
+        assert!(error.contains("aws-secret-access-key: line 1 is not UTF-8"), "{error}");
         fs::remove_dir_all(folder).unwrap();
         assert_eq!(options.get("AWS_SECRET_ACCESS_KEY"), Some("hunter2hunter2"));
         assert_eq!(format!("{options:?}"), r#"{"AWS_SECRET_ACCESS_KEY"}"#);

@@ -5,9 +5,9 @@
 
 use crate::{
     Options,
-    options::{ENDPOINTS, REGIONS},
+    options::{ENDPOINTS, REGIONS, read_text},
 };
-use std::{collections::BTreeMap, env, fs, io, path::PathBuf};
+use std::{collections::BTreeMap, env, io, path::PathBuf};
 
 const PROFILE: &str = "AWS_PROFILE";
 const CONFIG_FILE: &str = "AWS_CONFIG_FILE";
@@ -45,7 +45,7 @@ pub fn complete(mut options: Options) -> Result<Options, ProfileError> {
         [path_of(&options, CONFIG_FILE, "config"), path_of(&options, CREDENTIALS_FILE, "credentials")];
     let mut entries = Entries::new();
     for path in &files {
-        match fs::read_to_string(path) {
+        match read_text(path) {
             Ok(text) => entries.extend(entries_of(&text, &name)),
             Err(cause) if cause.kind() == io::ErrorKind::NotFound => {}
             Err(cause) => return Err(ProfileError::Unreadable { path: path.clone(), cause }),
@@ -89,7 +89,7 @@ fn entries_of(text: &str, name: &str) -> Entries {
     // A line that is indented more than the last entry belongs to its value, like the settings below `s3 =`.
     let mut entry_indent = usize::MAX;
 
-    for line in text.trim_start_matches('\u{feff}').lines() {
+    for line in text.lines() {
         let indent = line.len() - line.trim_start().len();
         let line = without_comment(line).trim();
         if let Some((title, _)) = line.strip_prefix('[').and_then(|rest| rest.split_once(']')) {
@@ -120,6 +120,7 @@ fn without_comment(line: &str) -> &str {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::fs;
 
     const CONFIG: &str = "[default]\nregion=a\n[ profile shop ] # ours\nRegion = b ; near\ns3 =\n  region = nested\n\
                           aws_access_key_id = old\n[profile login]\nsso_session = acme\n";

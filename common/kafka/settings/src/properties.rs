@@ -1,15 +1,14 @@
 //! Reads `.properties` files with the syntax of `java.util.Properties`.
 
-use klamm_types::decode_text_or_latin1;
+use klamm_types::{NotText, decode_with_nulls};
 use std::{collections::BTreeMap, iter::Peekable, str::Chars};
 
-/// Parses the content of a `.properties` file.
+/// Parses the content of a `.properties` file. As in Kafka, a comment may be in any encoding.
 ///
 /// # Errors
 /// The reason.
 pub fn parse_properties(content: &[u8]) -> Result<BTreeMap<String, String>, String> {
-    let text = decode_text_or_latin1(content).map_err(|error| error.to_string())?;
-    parse(&text)
+    parse(&decode_with_nulls(content))
 }
 
 /// Reads all pairs. The last one counts if a key comes twice.
@@ -20,6 +19,9 @@ pub fn parse(text: &str) -> Result<BTreeMap<String, String>, String> {
     let mut lines = Lines { text: text.chars().peekable(), number: 1 };
     let mut pairs = BTreeMap::new();
     while let Some((number, line)) = lines.next_logical() {
+        if line.contains('\0') {
+            return Err(NotText { line: number }.to_string());
+        }
         let (key, value) = split(&line);
         let unescaped =
             |text| unescape(text).ok_or_else(|| format!("line {number}: \\u needs four hexadecimal digits"));
@@ -159,6 +161,15 @@ mod tests {
         check("a=PLAINTEXT\\://h\\:1\\=", &[("a", "PLAINTEXT://h:1=")]);
         check("a=\\u00fc\\uD83D\\uDE00\\t\\q\\\\", &[("a", "ü😀\tq\\")]);
         assert!(parse("a=1\nb=\\u00g0").unwrap_err().starts_with("line 2: "));
+    }
+
+    #[test]
+    fn only_comments_may_be_in_another_encoding() {
+        let pairs = parse_properties(b"# J\xfcrgen\r\na=\xc3\xbc\\u0000\r\n");
+        assert_eq!(pairs, Ok([("a".to_owned(), "ü\0".to_owned())].into()));
+        for content in [&b"# \xfc\na=\xfc"[..], b"a=1\r\xfc=2", b"#\0\n\0a\0=\0b\0"] {
+            assert_eq!(parse_properties(content), Err(NotText { line: 2 }.to_string()));
+        }
     }
 
     #[test]

@@ -1,117 +1,68 @@
-//! Text files in the encodings that editors and shells write. PowerShell's `>` writes UTF-16 with a byte order mark.
+//! Text files: UTF-8, or UTF-16 with a byte order mark, as PowerShell's `>` writes it.
 
 use std::fmt;
 
-/// The reason why the bytes of a file are not text.
+/// A line of a file is in another encoding.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum BadEncoding {
-    Utf32,
-    /// The text begins as UTF-16, and a later character is not UTF-16.
-    BrokenUtf16,
-    NotUtf8 {
-        /// Number of the line, from 1.
-        line: usize,
-        byte: u8,
-    },
+pub struct NotText {
+    /// From 1.
+    pub line: usize,
 }
 
-impl std::error::Error for BadEncoding {}
+impl std::error::Error for NotText {}
 
-impl fmt::Display for BadEncoding {
+impl fmt::Display for NotText {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Utf32 => f.write_str("the text is in UTF-32; save it as UTF-8"),
-            Self::BrokenUtf16 => {
-                f.write_str("the text begins as UTF-16 and has other bytes in it; save it as UTF-8")
-            }
-            Self::NotUtf8 { line, byte } => {
-                write!(f, "line {line}: the byte 0x{byte:02x} is not UTF-8; save the file as UTF-8")
-            }
-        }
+        write!(f, "line {} is not UTF-8; save the file as UTF-8", self.line)
     }
 }
 
-/// Decodes UTF-8 and UTF-16. Without a byte order mark, UTF-16 is recognised by the zero byte of the first character.
+/// Decodes a file, and removes its byte order mark.
 ///
 /// # Errors
-/// See [`BadEncoding`].
-pub fn decode_text(bytes: &[u8]) -> Result<String, BadEncoding> {
-    decode(bytes, utf8)
-}
-
-/// Decodes a file that is in ISO-8859-1 if it is neither UTF-8 nor UTF-16. Java writes `.properties` files in ISO-8859-1.
-///
-/// # Errors
-/// [`BadEncoding::Utf32`] and [`BadEncoding::BrokenUtf16`].
-pub fn decode_text_or_latin1(bytes: &[u8]) -> Result<String, BadEncoding> {
-    decode(bytes, |bytes| Ok(utf8(bytes).unwrap_or_else(|_| bytes.iter().copied().map(char::from).collect())))
-}
-
-fn decode(
-    bytes: &[u8],
-    one_byte_units: impl Fn(&[u8]) -> Result<String, BadEncoding>,
-) -> Result<String, BadEncoding> {
-    match bytes {
-        [0xff, 0xfe, 0, 0, ..] | [0, 0, ..] | [_, 0, 0, 0, ..] => Err(BadEncoding::Utf32),
-        [0xff, 0xfe, text @ ..] | text @ [_, 0, ..] => utf16(text, u16::from_le_bytes),
-        [0xfe, 0xff, text @ ..] | text @ [0, _, ..] => utf16(text, u16::from_be_bytes),
-        [0xef, 0xbb, 0xbf, text @ ..] | text => one_byte_units(text),
+/// The first line with invalid bytes or a null character. UTF-16 without a mark and UTF-32 are full of those.
+pub fn decode_text(bytes: &[u8]) -> Result<String, NotText> {
+    let text = decode_with_nulls(bytes);
+    match text.split_once('\0') {
+        Some((before, _)) => Err(NotText { line: 1 + before.matches('\n').count() }),
+        None => Ok(text),
     }
 }
 
-fn utf8(bytes: &[u8]) -> Result<String, BadEncoding> {
-    std::str::from_utf8(bytes).map(ToOwned::to_owned).map_err(|error| {
-        let (valid, rest) = bytes.split_at(error.valid_up_to());
-        let line = 1 + valid.iter().filter(|byte| **byte == b'\n').count();
-        BadEncoding::NotUtf8 { line, byte: rest[0] }
-    })
-}
-
-fn utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Result<String, BadEncoding> {
-    let (pairs, rest) = bytes.as_chunks::<2>();
-    let text = char::decode_utf16(pairs.iter().copied().map(unit)).collect::<Result<String, _>>();
-    text.ok().filter(|_| rest.is_empty()).ok_or(BadEncoding::BrokenUtf16)
+/// For a format whose comments may be in any encoding. Invalid bytes become null characters, which the caller must
+/// refuse everywhere else.
+#[must_use]
+pub fn decode_with_nulls(bytes: &[u8]) -> String {
+    let (text, _, has_invalid_bytes) = encoding_rs::UTF_8.decode(bytes);
+    if has_invalid_bytes { text.replace(char::REPLACEMENT_CHARACTER, "\0") } else { text.into_owned() }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    /// `latin1`: the text of a file that may be in ISO-8859-1.
-    fn check(bytes: &[u8], text: Result<&str, &str>, latin1: Result<&str, &str>) {
-        type Decode = fn(&[u8]) -> Result<String, BadEncoding>;
-        for (decode, expected) in [(decode_text as Decode, text), (decode_text_or_latin1 as Decode, latin1)] {
-            let decoded = decode(bytes).map_err(|error| error.to_string());
-            assert_eq!(decoded.as_deref().map_err(String::as_str), expected, "{bytes:02x?}");
-        }
-    }
-
-    fn utf16_bytes(text: &str, unit: fn(u16) -> [u8; 2]) -> Vec<u8> {
-        text.encode_utf16().flat_map(unit).collect()
-    }
-
     #[test]
-    fn utf8_and_utf16_are_decoded() {
-        let check = |bytes: &[u8], text| check(bytes, Ok(text), Ok(text));
-        check(b"", "");
-        check(b"a", "a");
-        check("ä: 1\r\n".as_bytes(), "ä: 1\r\n");
-        check("\u{feff}a: 1".as_bytes(), "a: 1");
-        for unit in [u16::to_le_bytes, u16::to_be_bytes] {
-            check(&utf16_bytes("\u{feff}a: ä\r\n", unit), "a: ä\r\n");
-            check(&utf16_bytes("a: ä", unit), "a: ä");
+    fn utf8_and_marked_utf16_are_decoded() {
+        for text in ["", "a", "ä: 😀\r\nb: \u{fffd}\r\n"] {
+            let marked = format!("\u{feff}{text}");
+            let wide = |unit: fn(u16) -> [u8; 2]| marked.encode_utf16().flat_map(unit).collect::<Vec<_>>();
+            for bytes in
+                [text.as_bytes(), marked.as_bytes(), &wide(u16::to_le_bytes), &wide(u16::to_be_bytes)]
+            {
+                assert_eq!(decode_text(bytes).as_deref(), Ok(text), "{bytes:02x?}");
+            }
         }
     }
 
     #[test]
-    fn other_encodings_are_named() {
-        let is_latin1 = "line 2: the byte 0xe9 is not UTF-8; save the file as UTF-8";
-        check(b"a: 1\nb: \xe9\n", Err(is_latin1), Ok("a: 1\nb: é\n"));
-        let check = |bytes: &[u8], error| check(bytes, Err(error), Err(error));
-        let broken = "the text begins as UTF-16 and has other bytes in it; save it as UTF-8";
-        check(b"\xff\xfea\0b", broken);
-        check(b"\xff\xfe\x00\xd8", broken);
-        check(b"\xff\xfe\0\0a\0\0\0", "the text is in UTF-32; save it as UTF-8");
-        check(b"a\0\0\0", "the text is in UTF-32; save it as UTF-8");
+    fn another_encoding_is_refused_with_its_line() {
+        for (bytes, line) in [
+            (&b"a: \xc3\xa9\r\nb: \xe9\r\n"[..], 2),
+            (b"a\0:\0", 1),
+            (b"\xff\xfea\0\n\0b", 2),
+            (b"\xff\xfe\0\0a\0\0\0", 1),
+        ] {
+            assert_eq!(decode_text(bytes), Err(NotText { line }), "{bytes:02x?}");
+        }
     }
 }

@@ -18,7 +18,7 @@ mod uuid;
 pub use backoff::Backoff;
 pub use bytes::{Buf, BufMut, Bytes, BytesMut};
 pub use chunk::{Chunk, FileHandle, FileSlice, chunks_len};
-pub use encoding::{BadEncoding, decode_text, decode_text_or_latin1};
+pub use encoding::{NotText, decode_text, decode_with_nulls};
 pub use ids::{
     BrokerEpoch, BrokerId, LeaderEpoch, Offset, PartitionIndex, ProducerEpoch, ProducerId, Sequence,
     TopicIdPartition, TopicPartition,

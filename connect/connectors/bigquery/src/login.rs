@@ -34,8 +34,8 @@ impl Login {
     pub fn new(settings: &Settings, http: Client) -> Result<Self, Problem> {
         let problem = |message: String| Problem::error(keys::KEY.name, message);
         let given = settings.text(&keys::KEY);
-        let text = if given.starts_with('{') || settings.choice(&keys::KEY_SOURCE) == "JSON" {
-            given.to_owned()
+        let bytes = if given.starts_with('{') || settings.choice(&keys::KEY_SOURCE) == "JSON" {
+            given.as_bytes().to_vec()
         } else {
             let path = if given.is_empty() {
                 std::env::var_os("GOOGLE_APPLICATION_CREDENTIALS")
@@ -43,10 +43,10 @@ impl Login {
                 Some(given.into())
             };
             let path = path.ok_or_else(|| problem(format!("is missing. {}", keys::KEY.doc)))?;
-            std::fs::read_to_string(path)
-                .map_err(|error| problem(format!("the file cannot be read: {error}")))?
+            std::fs::read(path).map_err(|error| problem(format!("the file cannot be read: {error}")))?
         };
-        let file: KeyFile = serde_json::from_str(text.trim_start_matches('\u{feff}')).map_err(|_| {
+        let text = klamm_types::decode_text(&bytes).map_err(|error| problem(error.to_string()))?;
+        let file: KeyFile = serde_json::from_str(&text).map_err(|_| {
             problem(
                 "is not the key of a service account: JSON with client_email, private_key and token_uri"
                     .to_owned(),

@@ -145,8 +145,9 @@ impl Service {
         if let Some(file) = given(&keys::GCS_KEY_FILE) {
             let unreadable =
                 |error| Problem::error(keys::GCS_KEY_FILE.name, format!("cannot be read: {error}"));
-            let key = std::fs::read_to_string(file).map_err(unreadable)?;
-            options = options.with(GOOGLE_KEY, key.trim_start_matches('\u{feff}'));
+            let key = klamm_types::decode_text(&std::fs::read(file).map_err(unreadable)?)
+                .map_err(|error| Problem::error(keys::GCS_KEY_FILE.name, error.to_string()))?;
+            options = options.with(GOOGLE_KEY, key);
         }
         for (key, variable) in self.variables() {
             if let Some(value) = given(key) {

@@ -12,7 +12,7 @@ pub(super) const SECRET_FILE: &str = "oauth-client-secret";
 const TOKEN_URL: &str = "sasl.oauthbearer.token.endpoint.url";
 const CLIENT_SECRET: &str = "sasl.oauthbearer.client.credentials.client.secret";
 
-pub(super) fn secret<'a>(oauth: &WorkerOAuth, all: &'a Secrets) -> Result<&'a str, Refusal> {
+pub(super) fn secret(oauth: &WorkerOAuth, all: &Secrets) -> Result<String, Refusal> {
     secrets::value(all, "spec.connect.oauth.clientSecretRef", &oauth.client_secret_ref)
 }
 

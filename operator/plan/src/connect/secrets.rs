@@ -8,6 +8,7 @@ use super::{
 use crate::{Reason, Refusal, hash};
 use k8s_openapi::{ByteString, api::core::v1::Secret};
 use klamm_operator_api::{Connector, RunState, SecretKeyRef, WorkerKind};
+use klamm_types::decode_text;
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
@@ -56,38 +57,37 @@ pub(crate) fn text<'a>(secrets: &'a Secrets, name: &str, key: &str) -> Option<&'
 /// Returns a hash of a value. The Secret's uid is its salt, so that readers of the hash cannot guess a weak password.
 pub(super) fn salted_hash(secrets: &Secrets, name: &str, key: &str) -> String {
     let salt = secrets.get(name).and_then(|secret| secret.metadata.uid.as_deref()).unwrap_or_default();
-    hash(&format!("{salt}{}", text(secrets, name, key).unwrap_or_default()))
+    hash(&[salt.as_bytes(), bytes(secrets, name, key).unwrap_or_default()].concat())
 }
 
 /// Returns the name and the content of the file for a value.
-pub(crate) fn file<'a>(
-    secrets: &'a Secrets,
+pub(crate) fn file(
+    secrets: &Secrets,
     connector: &Connector,
     source: &SecretKeyRef,
-) -> Result<(String, &'a str), Refusal> {
+) -> Result<(String, String), Refusal> {
     let value = value(secrets, "spec.secretConfig", source)?;
     Ok((file_prefix(connector) + &salted_hash(secrets, &source.name, &source.key), value))
 }
 
 /// Returns the text to which `field` refers.
-pub(super) fn value<'a>(
-    secrets: &'a Secrets,
-    field: &str,
-    source: &SecretKeyRef,
-) -> Result<&'a str, Refusal> {
+pub(super) fn value(secrets: &Secrets, field: &str, source: &SecretKeyRef) -> Result<String, Refusal> {
     let SecretKeyRef { name, key } = source;
     let manager = secrets
         .get(name)
         .and_then(|secret| secret.metadata.labels.as_ref()?.get("app.kubernetes.io/managed-by"));
-    let problem = match bytes(secrets, name, key).map(str::from_utf8) {
+    let problem = match bytes(secrets, name, key).map(decode_text) {
         _ if manager.is_some_and(|manager| manager == "klamm-operator") => {
             "belongs to the operator".to_owned()
         }
         Some(Ok(value)) if value.len() <= VALUE_MAX => {
-            return Ok(value.trim_start_matches('\u{feff}').trim_end_matches(['\r', '\n']));
+            return Ok(value.trim_end_matches(['\r', '\n']).to_owned());
         }
         Some(Ok(_)) => format!("has more than {VALUE_MAX} bytes in {key}"),
-        Some(Err(_)) => format!("has no UTF-8 text in {key}; spec.connect.volumes can mount it as a file"),
+        Some(Err(error)) => format!(
+            "has no UTF-8 text in line {} of {key}; spec.connect.volumes can mount it as a file",
+            error.line
+        ),
         None if secrets.contains_key(name) => format!("has no key {key}"),
         None => "does not exist".to_owned(),
     };
@@ -121,7 +121,9 @@ fn is_used(file: &str, settings: &Settings) -> bool {
 /// Returns the data of the pool's Secret. An old value stays as long as a connector may use it, or as long as the trace of a
 /// failure may contain it.
 pub(super) fn data(observed: &Observed, wanted: &[WorkerKind]) -> BTreeMap<String, ByteString> {
-    let mut files = copies(&observed.secrets, &observed.names());
+    let copies = copies(&observed.secrets, &observed.names());
+    let mut files: BTreeMap<_, _> =
+        copies.into_iter().map(|(file, value)| (file, value.to_owned())).collect();
     let connectors = observed.connectors.as_deref().unwrap_or_default();
     if let Some(running) = observed.all_running(wanted) {
         let failed: Vec<String> = connectors.iter().filter(|one| has_failure(one)).map(file_prefix).collect();
@@ -140,10 +142,28 @@ pub(super) fn data(observed: &Observed, wanted: &[WorkerKind]) -> BTreeMap<Strin
         );
     }
     let index = files.keys().map(String::as_str).chain([INDEX]).collect::<Vec<_>>().join(" ");
-    files.insert(INDEX.to_owned(), &index);
+    files.insert(INDEX.to_owned(), index);
     if observed.present_pools(wanted).contains(&WorkerKind::Native) {
         let stored = text(&observed.secrets, &observed.names().secrets(), TOKEN_FILE);
-        files.insert(TOKEN_FILE.to_owned(), stored.unwrap_or(&observed.fresh_token));
+        files.insert(TOKEN_FILE.to_owned(), stored.unwrap_or(&observed.fresh_token).to_owned());
     }
     files.into_iter().map(|(file, value)| (file, ByteString(value.into()))).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_value_is_read_however_it_is_saved_and_has_its_own_hash() {
+        let read = |content: &[u8]| {
+            let data = Some([("p".to_owned(), ByteString(content.to_vec()))].into());
+            let secrets = Secrets::from([("db".to_owned(), Arc::new(Secret { data, ..Secret::default() }))]);
+            let source = SecretKeyRef { name: "db".to_owned(), key: "p".to_owned() };
+            (value(&secrets, "field", &source).ok(), salted_hash(&secrets, "db", "p"))
+        };
+        for content in [&b"\xef\xbb\xbf\xc3\xa4\r\n"[..], b"\xff\xfe\xe4\0\r\0\n\0"] {
+            assert_eq!(read(content), (Some("ä".to_owned()), hash(content)));
+        }
+    }
 }

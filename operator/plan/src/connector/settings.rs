@@ -84,7 +84,7 @@ fn of_spec(observed: &Observed) -> Result<Settings, Refusal> {
     own.extend(spec.tasks_max.map(|count| ("tasks.max", "spec.tasksMax", count.to_string())));
     for setting in spec.secret_config.iter().flatten() {
         let (file, value) = secrets::file(&observed.secrets, &observed.connector, &setting.secret_key_ref)?;
-        files::check(&spec.class, &setting.key, value)?;
+        files::check(&spec.class, &setting.key, &value)?;
         own.push((&setting.key, "spec.secretConfig", secrets::reference(&file)));
     }
     for (key, field, value) in own {

@@ -175,9 +175,10 @@ fn unusable_secrets_are_named() {
         check_ready(&observed, None, reason, text);
     };
     check("q", b"x", "SecretUnusable", "db has no key p");
-    check("p", b"\xff", "SecretUnusable", "no UTF-8");
+    check("p", b"\xff", "SecretUnusable", "no UTF-8 text in line 1 of p");
     check("p", &vec![b'x'; 65_537], "SecretUnusable", "more than 65536 bytes");
     check("p", b"new", "Starting", "permissions and secrets");
+    check("p", b"\xff\xfen\0", "Starting", "permissions and secrets");
 }
 
 #[test]

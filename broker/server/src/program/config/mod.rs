@@ -4,7 +4,7 @@ pub mod environment;
 
 use environment::Environment;
 use klamm_settings::{ConfigErrors, Settings, Support, broker_def, kafka_file};
-use klamm_types::decode_text_or_latin1;
+use klamm_types::decode_text;
 use std::collections::BTreeMap;
 
 /// The reason why a configuration is refused.
@@ -30,9 +30,8 @@ pub fn parse(
     notes: &mut Vec<String>,
 ) -> Result<Settings, BadConfig> {
     let form = |reason| BadConfig::Form { file: file.to_owned(), reason };
-    let text = decode_text_or_latin1(content).map_err(|error| form(error.to_string()))?;
     let is_properties = file.ends_with(".properties");
-    let pairs = if is_properties { klamm_settings::parse_properties_text(&text) } else { yaml(&text) };
+    let pairs = if is_properties { klamm_settings::parse_properties(content) } else { yaml(content) };
     let mut pairs = pairs.map_err(form)?;
     pairs.extend(overrides.iter().cloned());
     klamm_auth::providers::resolve(&mut pairs).map_err(form)?;
@@ -50,9 +49,10 @@ fn note_of_no_effect(name: &str, value: &str) -> Option<String> {
 }
 
 /// Reads a flat YAML mapping of names to scalars.
-fn yaml(text: &str) -> Result<BTreeMap<String, String>, String> {
+fn yaml(content: &[u8]) -> Result<BTreeMap<String, String>, String> {
+    let text = decode_text(content).map_err(|error| error.to_string())?;
     let document: serde_json::Value =
-        serde_saphyr::from_str(text).map_err(|error| format!("not YAML: {error}"))?;
+        serde_saphyr::from_str(&text).map_err(|error| format!("not YAML: {error}"))?;
     let serde_json::Value::Object(map) = document else {
         return Err("a mapping of settings is expected, such as `node.id: 1`".to_owned());
     };
@@ -95,9 +95,14 @@ mod tests {
     }
 
     #[test]
-    fn properties_may_be_in_the_encoding_of_java() {
-        let settings = parse("a.properties", b"node.id=1\nbroker.rack=\xFC\n", &[], &mut Vec::new()).unwrap();
-        assert_eq!(settings.read(keys::BROKER_RACK).as_deref(), Some("ü"));
+    fn a_value_in_another_encoding_is_refused() {
+        for file in ["a.properties", "a.yaml"] {
+            let error = parse(file, b"node.id: 1\nbroker.rack: \xFC\n", &[], &mut Vec::new()).unwrap_err();
+            assert_eq!(error.to_string(), format!("{file}: line 2 is not UTF-8; save the file as UTF-8"));
+        }
+        let settings =
+            parse("a.properties", b"# \xFC\nnode.id=1\nbroker.rack=\xC3\xBC", &[], &mut Vec::new());
+        assert_eq!(settings.unwrap().read(keys::BROKER_RACK).as_deref(), Some("ü"));
     }
 
     #[test]

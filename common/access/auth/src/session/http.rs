@@ -17,7 +17,7 @@ use klamm_security::{
     oauth, plain,
     scram::{self, Credential},
 };
-use klamm_types::{Mono, Str, decode_text_or_latin1};
+use klamm_types::{Mono, Str};
 use std::{collections::BTreeMap, net::IpAddr, sync::Arc};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -43,7 +43,9 @@ impl HttpCredentials {
         }
         let pair =
             BASE64_STANDARD.decode(rest.trim()).ok().filter(|_| scheme.eq_ignore_ascii_case("basic"))?;
-        let pair = decode_text_or_latin1(&pair).ok()?;
+        // RFC 7617 leaves the encoding open, and some clients, such as Python's requests, send ISO-8859-1.
+        let pair = String::from_utf8(pair)
+            .unwrap_or_else(|error| error.into_bytes().into_iter().map(char::from).collect());
         let (user, password) = pair.split_once(':')?;
         Some(Self::Basic { user: user.to_owned(), password: Secret::new(password.to_owned()) })
     }

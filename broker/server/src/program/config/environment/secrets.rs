@@ -3,7 +3,7 @@
 use super::{Environment, Pairs, defaults::set_default};
 use anyhow::{Context, ensure};
 use klamm_settings::parse_listeners;
-use klamm_types::decode_text_or_latin1;
+use klamm_types::decode_text;
 
 const SECRETS: &str = "/etc/kafka/secrets";
 const JAAS_OPTION: &str = "-Djava.security.auth.login.config=";
@@ -61,7 +61,7 @@ pub fn add_logins(environment: &Environment, pairs: &mut Pairs) -> anyhow::Resul
 
 fn read_text(environment: &Environment, file: &str) -> anyhow::Result<String> {
     let content = (environment.read)(file).with_context(|| format!("cannot read {file}"))?;
-    decode_text_or_latin1(&content).with_context(|| file.to_owned())
+    decode_text(&content).with_context(|| file.to_owned())
 }
 
 struct Section {

@@ -8,7 +8,7 @@ use klamm_security::{
     oauth::{TokenRequest, refusal_code},
 };
 use klamm_settings::keys;
-use klamm_types::Bytes;
+use klamm_types::{Bytes, decode_text};
 use klamm_world::{Connection, Disk, World, real::platform::path_of_url};
 use percent_encoding::percent_decode_str;
 use std::{
@@ -190,8 +190,7 @@ pub fn read_text(disk: &dyn Disk, path: &Path) -> Result<String, String> {
 }
 
 fn decode(bytes: &[u8]) -> Result<String, Failure> {
-    let text = std::str::from_utf8(bytes).map_err(|_| "the text is not in UTF-8")?;
-    Ok(text.trim_start_matches('\u{feff}').trim().to_owned())
+    Ok(decode_text(bytes)?.trim().to_owned())
 }
 
 #[cfg(test)]
