@@ -1,11 +1,16 @@
 # A tag such as v0.1.0 publishes the images and the chart in the container registry of the repository's owner, and the
 # archives, wheels and manifests as a release. Sigstore signs them with this workflow's identity (SECURITY.md).
+# A run that is started by hand is a rehearsal: it pushes, signs and releases nothing.
 name: Release
 
 on:
   push: {tags: ["v*"]}
+  workflow_dispatch:
 
 permissions: {contents: read}
+
+env:
+  PUBLISH: ${{ github.event_name == 'push' }}
 
 jobs:
   names:
@@ -17,10 +22,10 @@ jobs:
     - uses: actions/checkout@v4
       with: {persist-credentials: false}
     - id: names
-      name: Check that the tag is the version of the programs and of the chart
+      name: Check that the programs, the chart and the tag have the same version
       run: |
-        version=${GITHUB_REF_NAME#v}
-        grep -xF "version = \"$version\"" Cargo.toml
+        version=$(sed -n 's/^version = "\(.*\)"$/\1/p' Cargo.toml)
+        if [ "$PUBLISH" = true ]; then grep -xF "v$version" <<<"$GITHUB_REF_NAME"; fi
         grep -xF "version: $version" charts/klamm/Chart.yaml
         grep -xF "appVersion: $version" charts/klamm/Chart.yaml
         printf '%s\n' "version=$version" "registry=ghcr.io/${GITHUB_REPOSITORY_OWNER,,}" >>"$GITHUB_OUTPUT"
@@ -56,16 +61,21 @@ jobs:
     - run: cargo xtask package --check --broker dist/pgo/klamm-broker
     - uses: actions/upload-artifact@v4
       with: {name: "archive-${{ matrix.architecture }}", path: dist/*.tar.gz, if-no-files-found: error}
-    - name: Build and push the images
-      env: {TOKEN: "${{ github.token }}"}
+    - name: Build the images
       run: |
-        docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$TOKEN"
         for name in broker broker-gssapi connect operator worker; do
           image=$REGISTRY/klamm-$name:$VERSION-$ARCHITECTURE
           docker build --file "Dockerfile.$name" --tag "$image" --build-arg VERSION --build-arg "REVISION=$GITHUB_SHA" \
             --build-arg CARGO_PROFILE_RELEASE_LTO=fat --build-arg BROKER=dist/pgo/klamm-broker \
             --label "org.opencontainers.image.source=$GITHUB_SERVER_URL/$GITHUB_REPOSITORY" .
-          docker push "$image"
+        done
+    - if: env.PUBLISH == 'true'
+      name: Push the images
+      env: {TOKEN: "${{ github.token }}"}
+      run: |
+        docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$TOKEN"
+        for name in broker broker-gssapi connect operator worker; do
+          docker push "$REGISTRY/klamm-$name:$VERSION-$ARCHITECTURE"
         done
 
   # The archives for development machines, and the wheels of all systems.
@@ -112,10 +122,10 @@ jobs:
         cd "$RUNNER_TEMP/example"
         python -m pytest
     - uses: actions/upload-artifact@v4
-      with: {name: "archive-${{ matrix.runner }}", path: dist/klamm-*, if-no-files-found: error}
+      with: {name: "development-${{ matrix.runner }}", path: dist/klamm-*, if-no-files-found: error}
 
   publish:
-    needs: [names, build, development]
+    needs: [names, build]
     runs-on: ubuntu-24.04
     permissions: {contents: write, packages: write, id-token: write}
     env:
@@ -130,7 +140,8 @@ jobs:
     - uses: sigstore/cosign-installer@v3
     - id: syft
       uses: anchore/sbom-action/download-syft@v0
-    - name: Join the images of both architectures, sign them, and write the SBOMs
+    - if: env.PUBLISH == 'true'
+      name: Join the images of both architectures, sign them, and write their SBOMs
       env: {SYFT: "${{ steps.syft.outputs.cmd }}"}
       run: |
         docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$GH_TOKEN"
@@ -144,17 +155,45 @@ jobs:
               --output "spdx-json=release/image-$name-$architecture.spdx.json"
           done
         done
+    - name: Write the SBOM of the crates, the chart and the manifests with this registry, and the checksums
+      env: {SYFT: "${{ steps.syft.outputs.cmd }}"}
+      run: |
         "$SYFT" scan file:Cargo.lock --source-name klamm --source-version "$VERSION" \
           --output spdx-json=release/crates.spdx.json
-    - name: Publish the chart and the manifests with this registry
-      run: |
         placeholder=$(sed -n 's/^  registry: //p' charts/klamm/values.yaml)
         sed -i -e "s|$placeholder|$REGISTRY|" -e '/^ *# Placeholder:/d' charts/klamm/values.yaml manifests/*.yaml
         cp manifests/{install,crds,operator}.yaml release
         helm package charts/klamm --destination release
+        (cd release && sha256sum -- * >../SHA256SUMS)
+        mv SHA256SUMS release
+    - uses: actions/upload-artifact@v4
+      with: {name: release, path: release, overwrite: true}
+    - if: env.PUBLISH == 'true'
+      name: Publish the chart and the release
+      run: |
         helm registry login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$GH_TOKEN"
         helm push "release/klamm-$VERSION.tgz" "oci://$REGISTRY/charts"
         cosign sign --yes "$REGISTRY/charts/klamm:$VERSION"
-        (cd release && sha256sum -- * >../SHA256SUMS)
-        cosign sign-blob --yes --bundle SHA256SUMS.bundle SHA256SUMS
-        gh release create "$GITHUB_REF_NAME" --verify-tag --generate-notes release/* SHA256SUMS SHA256SUMS.bundle
+        cosign sign-blob --yes --bundle release/SHA256SUMS.bundle release/SHA256SUMS
+        gh release create "$GITHUB_REF_NAME" --verify-tag --generate-notes release/*
+
+  # Adds the files of each system whose build has passed. It runs again with a failed build that is run again.
+  publish-development:
+    needs: [publish, development]
+    if: ${{ !cancelled() && needs.publish.result == 'success' }}
+    runs-on: ubuntu-24.04
+    permissions: {contents: write, id-token: write}
+    steps:
+    - uses: actions/download-artifact@v4
+      with: {name: release, path: release}
+    - uses: actions/download-artifact@v4
+      with: {pattern: development-*, path: development, merge-multiple: true}
+    - uses: sigstore/cosign-installer@v3
+    - name: Add their checksums
+      run: (cd development && sha256sum -- *) >>release/SHA256SUMS
+    - if: env.PUBLISH == 'true'
+      name: Add them to the release
+      env: {GH_TOKEN: "${{ github.token }}", GH_REPO: "${{ github.repository }}"}
+      run: |
+        cosign sign-blob --yes --bundle release/SHA256SUMS.bundle release/SHA256SUMS
+        gh release upload "$GITHUB_REF_NAME" --clobber development/* release/SHA256SUMS release/SHA256SUMS.bundle
