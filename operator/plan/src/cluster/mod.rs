@@ -1,130 +1,92 @@
 //! The plan of a Cluster: validates the spec, builds the Kubernetes objects, forms the metadata quorum, restarts
 //! brokers and writes the status. `phases.rs` has the order.
 
-mod addresses;
 mod admission;
 mod adoption;
 pub(crate) mod backup;
 mod balance;
-mod broker_config;
-pub(crate) mod bucket;
-mod bucket_use;
-mod canary;
 mod certificates;
-mod claim_annotations;
+pub(crate) mod config;
 mod conflict;
-mod copy;
-mod damage;
-mod deadline;
-mod disks;
-mod disruption;
-mod drain;
-mod ephemeral;
-mod eviction;
-mod expansion;
-mod expectation;
 mod extra_pods;
-mod formation;
-mod gateway;
-mod health;
-mod impact;
-mod known_voters;
-mod live_settings;
-mod lost_quorum;
 mod names;
-mod node_addresses;
-mod node_ports;
+pub(crate) mod network;
 mod nodes;
-mod nouns;
 mod observed;
 mod operators;
-mod otlp_config;
 mod outcome;
-mod overrides;
-pub(crate) mod peers;
 mod phases;
 mod preview;
-mod problem;
+mod quorum;
 mod refused;
 pub(crate) mod registry;
 mod removal;
-mod requeue;
-mod restore;
-mod restore_progress;
-mod retirement;
-mod roles;
 mod rollout;
-mod safe;
-pub(crate) mod security_config;
 mod spread;
-pub mod standby;
 mod status;
 mod step;
-mod upgrade;
+pub(crate) mod storage;
 mod validated;
-mod version;
-pub(crate) mod volume_size;
-mod volumes;
-mod voters;
-mod wait;
 
 pub use admission::{Admission, Replacement, Successor, Trial, judge};
 pub use adoption::{
     AdoptionStep, CLUSTER_LABEL, Edit, KIND_LABEL, STANDALONE_SELECTOR, Strimzi, StrimziKind, is_adopting,
     is_strimzi_removed, node_host, preview_adoption, with_inherited_services,
 };
-pub use backup::ObservedBucket;
+pub use backup::bucket::bucket_secrets;
+pub use backup::{ObservedBucket, standby};
 pub use balance::{
     BalanceStep, LogMove, ObservedLogDir, ObservedPlacement, PartitionPlacement, needs_placement,
 };
-pub use broker_config::{CONFIG_FOLDER, DATA_FOLDER, yaml};
-pub use bucket::bucket_secrets;
-pub use canary::CanaryState;
 pub use certificates::*;
+pub use config::broker_config::{CONFIG_FOLDER, DATA_FOLDER, yaml};
+pub use config::live_settings::{
+    OptionalSettings, default_value, dynamic_value, is_live, needs_dynamic_settings,
+};
+pub use config::overrides::needs_broker_overrides;
 pub use conflict::{Ownership, is_labelled, ownership};
-pub use copy::has_foreign_address;
-pub use damage::{DamagedPartition, ObservedDamage};
-pub use expansion::Expansion;
 pub use extra_pods::{ExtraPodStep, ObservedExtraPod};
-pub use gateway::ObservedRoute;
 pub use klamm_balance::Traffic;
 pub use klamm_evidence::{CopyProgress, Restore as ObservedRestore};
 pub use klamm_metadata::decide::RestartTicket;
-pub use live_settings::{OptionalSettings, default_value, dynamic_value, is_live, needs_dynamic_settings};
 pub use names::*;
-pub use node_addresses::ObservedNode;
+pub use network::gateway::ObservedRoute;
+pub use network::node_addresses::ObservedNode;
+pub use network::peers::{RestrictedPort, has_network_policies};
 pub use observed::*;
 pub use operators::{Duty, OPERATOR_ANNOTATION, Tenure};
-pub use overrides::needs_broker_overrides;
-pub use peers::{RestrictedPort, has_network_policies};
 pub use preview::{Effect, preview};
+pub use quorum::copy::has_foreign_address;
+pub use quorum::roles::Roles;
+pub use quorum::voters::choose_voters;
 pub use refused::Refused;
 pub use removal::leaving_brokers;
-pub use roles::Roles;
+pub use rollout::canary::CanaryState;
+pub use rollout::safe::{Blocker, blockers};
 pub use rollout::{Invariant, check_invariants, is_rolling, needs_partitions, restart_order};
-pub use safe::{Blocker, blockers};
 pub use spread::SPREAD_LOST;
 pub use status::{failed_status, is_bootstrap_awaited, last_failure};
 pub use step::{Operation, Step};
+pub use storage::damage::{DamagedPartition, ObservedDamage};
+pub use storage::expansion::Expansion;
 pub use validated::*;
-pub use voters::choose_voters;
 
-pub(crate) use addresses::{BrokerAddresses, NODE_IP, NODE_NAME};
 pub(crate) use adoption::STATIC_VOTERS;
-pub(crate) use broker_config::BOOTSTRAP_SERVERS;
-pub(crate) use eviction::has_controller_budget;
+pub(crate) use config::broker_config::BOOTSTRAP_SERVERS;
+pub(crate) use network::addresses::{BrokerAddresses, NODE_IP, NODE_NAME};
+pub(crate) use quorum::voters::has_spare_voter;
+pub(crate) use rollout::eviction::has_controller_budget;
 pub(crate) use status::was_ready;
+pub(crate) use storage::volumes::is_replacing_stateful_set;
 use validated::{Served, pools_or_default, same_size, serve, size_bytes};
 pub(crate) use validated::{ZONE, merge};
-pub(crate) use volumes::is_replacing_stateful_set;
-pub(crate) use voters::has_spare_voter;
 
 use crate::{Refusal, Resource};
 use klamm_operator_api::{Cluster, ClusterSpec, ClusterStatus, annotation};
 use outcome::Outcome;
-use status::{Progress, Spec};
-
-use wait::Wait;
+use quorum::{copy, lost_quorum};
+use status::{Progress, Spec, requeue, wait::Wait};
+use storage::volumes;
 
 /// The changes of a reconciliation. First the objects are applied, then the steps are carried out, then the status is written.
 #[derive(Clone, Debug, Default, PartialEq)]

@@ -5,7 +5,7 @@
 
 use super::{
     Observed, ObservedPod, ValidatedCluster,
-    problem::{age_millis, list},
+    status::problem::{age_millis, list},
 };
 use crate::{ConditionState, Reason};
 use klamm_operator_api::Role;

@@ -4,18 +4,28 @@
 //! have decided. The order of the list is also that of the steps, and of the errors in the status.
 
 use super::{
-    Accepted, Observed, Outcome, Plan, Step, ValidatedCluster, Wait, addresses, admission, balance,
-    bucket_use, canary, certificates, claim_annotations, conflict, copy,
-    deadline::{Activity, Deadlines},
-    disruption, drain, ephemeral, expansion,
-    formation::{self, Formation},
-    gateway, known_voters, live_settings, lost_quorum, node_ports, nodes, overrides, problem, removal,
-    requeue, restore, retirement, roles,
-    rollout::{self, Hold, Rollout},
+    Accepted, Observed, Outcome, Plan, Step, ValidatedCluster, Wait, admission,
+    backup::{bucket_use, restore},
+    balance, certificates,
+    config::{live_settings, overrides},
+    conflict,
+    network::{addresses, gateway, node_ports},
+    nodes,
+    quorum::{
+        copy,
+        formation::{self, Formation},
+        known_voters, lost_quorum, retirement, roles,
+        voters::{self, VoterChange},
+    },
+    removal,
+    rollout::{self, Hold, Rollout, canary, disruption, drain, upgrade},
     spread, stalled,
-    status::{self, Progress, Spec},
-    upgrade, volume_size, volumes,
-    voters::{self, VoterChange},
+    status::{
+        self, Progress, Spec,
+        deadline::{Activity, Deadlines},
+        problem, requeue,
+    },
+    storage::{claim_annotations, ephemeral, expansion, volume_size, volumes},
 };
 use crate::{Kind, Reason, Refusal, Resource, resources, tenancy};
 use std::collections::BTreeMap;
@@ -135,7 +145,7 @@ impl Draft {
         self.plan.successors.append(&mut self.rollout.successors);
         self.are_old_settings_used = self.is_rolling() || resources::has_older_files(cluster, observed);
         if !self.are_old_settings_used {
-            super::peers::release(cluster, &mut self.accepted);
+            super::network::peers::release(cluster, &mut self.accepted);
         }
         self.progress.rollout.clone_from(&self.rollout.status);
     }

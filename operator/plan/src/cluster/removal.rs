@@ -2,9 +2,9 @@
 //! quorum, for example after `replicas` was raised for a moment. Until then it keeps running.
 
 use super::{
-    Accepted, BrokerClaim, Observed, Roles, ValidatedCluster, Wait, pools_or_default, retirement, roles,
+    Accepted, BrokerClaim, Observed, Roles, ValidatedCluster, Wait, pools_or_default,
+    quorum::{retirement, roles, voters},
     validated::{broker_ids, names, node_ids},
-    voters,
 };
 use crate::{Reason, Refusal};
 use klamm_operator_api::{Cluster, ClusterSpec, Pool, annotation};

@@ -7,7 +7,7 @@
 use super::{
     Observed, PoolNames, Secrets, Settings, names::SECRETS_FOLDER, secrets, validated::ValidatedPool,
 };
-use crate::cluster::security_config::{mechanism, protocol};
+use crate::cluster::config::security_config::{mechanism, protocol};
 use klamm_operator_api::{AuthenticationType, ListenerStatus, WorkerKind};
 use klamm_security::Secret;
 

@@ -1,7 +1,7 @@
 //! Decides which pools a Cluster has: those that its spec names, and those that a Connector uses.
 
 use super::Observed;
-use crate::{Kind, cluster::standby, table};
+use crate::{Kind, cluster::backup::standby, table};
 use klamm_operator_api::{Cluster, Connect, Connector, StandbyRole, WorkerKind};
 
 /// Returns true if the spec itself asks for this pool.

@@ -30,7 +30,7 @@ pub use tenant::Tenant;
 
 use crate::{
     Kind, Reason, Refusal, Resource,
-    cluster::{has_network_policies, standby},
+    cluster::{backup::standby, has_network_policies},
 };
 use klamm_operator_api::{ConnectStatus, StandbyRole, WorkerKind};
 use status::Phase;

@@ -4,7 +4,7 @@
 //! client's secret is copied into the pool's Secret, like those of Connectors.
 
 use super::{Secrets, Settings, secrets};
-use crate::{Reason, Refusal, cluster::security_config::OAUTH};
+use crate::{Reason, Refusal, cluster::config::security_config::OAUTH};
 use klamm_operator_api::{WorkerKind, WorkerOAuth};
 
 pub(super) const SECRET_FILE: &str = "oauth-client-secret";

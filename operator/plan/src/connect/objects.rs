@@ -6,7 +6,7 @@ use super::{
     permissions, pod_template, secrets, settings,
     validated::ValidatedPool,
 };
-use crate::{Kind, Refusal, Resource, cluster::peers, console, hash};
+use crate::{Kind, Refusal, Resource, cluster::network::peers, console, hash};
 use klamm_operator_api::{Cluster, ClusterRef, WorkerKind};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;

@@ -8,7 +8,7 @@ use super::{
 use crate::{
     cluster::{
         CONFIG_FOLDER, ZONE,
-        bucket::{BUCKET, RESTORE},
+        backup::bucket::{BUCKET, RESTORE},
         merge,
     },
     resources::CONFIG_ANNOTATION,

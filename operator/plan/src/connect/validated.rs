@@ -3,7 +3,7 @@
 use super::{PoolNames, Settings, Tenant, demand, settings, status::Phase};
 use crate::{
     Reason, Refusal,
-    cluster::{check_resources, check_template, security_config::check_url},
+    cluster::{check_resources, check_template, config::security_config::check_url},
 };
 use k8s_openapi::api::core::v1::ResourceRequirements;
 use klamm_operator_api::{

@@ -19,7 +19,7 @@ pub use validation::Validation;
 
 use crate::{
     ConditionState, Reason, Refusal,
-    cluster::standby,
+    cluster::backup::standby,
     connect::{PoolNames, Secrets, Settings, Tenant, Worker, demand::may_run, recorded_pool, status::Phase},
     hash, tenancy,
 };

@@ -3,7 +3,7 @@
 use super::{Observed, Step, tenant_stall};
 use crate::{
     Reason, Refusal,
-    cluster::bucket::BUCKET,
+    cluster::backup::bucket::BUCKET,
     connect::{
         Settings, Tenant, files,
         permissions::{self, HISTORY_TOPIC, is_sink},

@@ -7,8 +7,9 @@ use super::{
 use crate::{
     Kind, Resource,
     cluster::{
-        CONFIG_FOLDER, ValidatedCluster, ValidatedListener, has_network_policies, merge, registry,
-        security_config::{mechanism, protocol},
+        CONFIG_FOLDER, ValidatedCluster, ValidatedListener,
+        config::security_config::{mechanism, protocol},
+        has_network_policies, merge, registry,
     },
     connect::{PoolNames, Settings, demand, properties},
     resources::metadata,

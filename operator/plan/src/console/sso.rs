@@ -1,6 +1,6 @@
 //! `spec.console.oidc` as client settings, for the pod and for `klamm up`.
 
-use crate::{cluster::security_config::values_of, connect::Settings};
+use crate::{cluster::config::security_config::values_of, connect::Settings};
 use klamm_operator_api::{AuthenticationType, ClusterSpec};
 
 /// The environment variable from which the console takes the secret of its client.

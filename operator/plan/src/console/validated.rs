@@ -3,7 +3,7 @@
 use super::COMPONENT;
 use crate::{
     Reason, Refusal,
-    cluster::{ValidatedListener, check_resources, check_template, security_config::check_url},
+    cluster::{ValidatedListener, check_resources, check_template, config::security_config::check_url},
     labels::is_domain,
 };
 use klamm_operator_api::{AuthenticationType, ClusterSpec, Console, ConsoleOidc};

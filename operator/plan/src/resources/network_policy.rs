@@ -5,7 +5,7 @@
 use super::metadata;
 use crate::{
     Kind, Resource,
-    cluster::{Observed, ValidatedCluster, peers, port},
+    cluster::{Observed, ValidatedCluster, network::peers, port},
 };
 use klamm_operator_api::Peer;
 use serde_json::{Value, json};

@@ -2,7 +2,9 @@
 
 use crate::cluster::{
     Authority, BOOTSTRAP_SERVERS, CONFIG_FOLDER, NODE_IP, NODE_NAME, ValidatedCluster, ValidatedListener,
-    ValidatedPool, bucket, merge, port, standby, yaml,
+    ValidatedPool,
+    backup::{bucket, standby},
+    merge, port, yaml,
 };
 use serde_json::{Value, json};
 

@@ -7,7 +7,7 @@ use super::{
 };
 use crate::{
     Kind, Resource,
-    cluster::{Accepted, Observed, ValidatedCluster, ValidatedPool, ValidatedVolume, volume_size},
+    cluster::{Accepted, Observed, ValidatedCluster, ValidatedPool, ValidatedVolume, storage::volume_size},
 };
 use klamm_operator_api::OnDelete;
 use serde_json::{Value, json};

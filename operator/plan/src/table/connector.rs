@@ -4,7 +4,7 @@ use super::{Observed, place};
 use crate::{
     Kind, Reason, Refusal, Resource,
     cluster::{
-        bucket::{BUCKET, RESTORE},
+        backup::bucket::{BUCKET, RESTORE},
         names,
     },
     connect::{Settings, names::COMPONENT_LABEL, objects::owned_metadata},

@@ -3,7 +3,7 @@
 //! Spring Cloud Bindings reads `bootstrap-servers`. Quarkus also reads `securityProtocol`, `saslMechanism`, `user` and
 //! `password`.
 
-use crate::cluster::security_config::{PLAIN_MODULE, mechanism, protocol};
+use crate::cluster::config::security_config::{PLAIN_MODULE, mechanism, protocol};
 use klamm_operator_api::{AuthenticationType, ListenerStatus};
 use std::collections::BTreeMap;
 

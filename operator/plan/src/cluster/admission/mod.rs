@@ -11,8 +11,8 @@ pub use quota::{Replacement, Trial, judge};
 
 use super::{
     Observed, ObservedStatefulSet, ValidatedCluster, ValidatedPool, backup,
-    problem::{REFUSED_MILLIS, age_millis},
-    volumes,
+    status::problem::{REFUSED_MILLIS, age_millis},
+    storage::volumes,
 };
 use crate::{ConditionState, Reason, resources::template_hash};
 use klamm_types::BrokerId;

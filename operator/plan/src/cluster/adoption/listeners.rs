@@ -6,7 +6,7 @@ use super::{
     services,
     strimzi::{Object, Strimzi, StrimziKind, items},
 };
-use crate::cluster::{ValidatedCluster, ValidatedListener, port, security_config::protocol};
+use crate::cluster::{ValidatedCluster, ValidatedListener, config::security_config::protocol, port};
 use klamm_metadata::config::elements;
 use klamm_operator_api::{ListenerType, Peer};
 use serde_json::Value;

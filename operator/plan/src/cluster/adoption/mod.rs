@@ -39,9 +39,8 @@ pub use strimzi::{CLUSTER_LABEL, KIND_LABEL, STANDALONE_SELECTOR, Strimzi, Strim
 use super::{
     Accepted, Authority, Names, Observed, Plan, Served, Spec, Step, Successor, ValidatedCluster,
     admission::{self, Obstacle},
-    plan_served,
-    problem::answers,
-    rollout, served, stalled,
+    plan_served, rollout, served, stalled,
+    status::problem::answers,
 };
 use crate::{Kind, Reason, Refusal};
 use klamm_operator_api::{AdoptionPhase as Phase, AdoptionStage, Cluster};

@@ -4,8 +4,10 @@ use crate::{
     ConditionState, Conditions, Reason, Refusal,
     cluster::{
         Observed, Plan, ValidatedCluster, Wait,
-        deadline::{Activity, Deadlines},
-        requeue,
+        status::{
+            deadline::{Activity, Deadlines},
+            requeue,
+        },
     },
 };
 use klamm_operator_api::{AdoptionPhase as Phase, ClusterStatus};

@@ -2,7 +2,7 @@
 
 use crate::cluster::{
     Observed,
-    problem::{age_millis, answers},
+    status::problem::{age_millis, answers},
 };
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use klamm_operator_api::AdaptiveRate;

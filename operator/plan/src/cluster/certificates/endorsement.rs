@@ -6,7 +6,7 @@
 use super::{CertificateStep, Lifetime, ObservedAuthority, ObservedCertificates, RenewalStage};
 use crate::{
     Reason, Refusal,
-    cluster::{Authority, Observed, Outcome, Step, ValidatedCluster, Wait, problem::age_millis},
+    cluster::{Authority, Observed, Outcome, Step, ValidatedCluster, Wait, status::problem::age_millis},
 };
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use klamm_operator_api::Certificates;

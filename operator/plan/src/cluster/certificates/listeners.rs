@@ -5,7 +5,7 @@ use super::{
 };
 use crate::{
     Reason, Refusal,
-    cluster::{Authority, Observed, ValidatedCluster, ValidatedListener, addresses},
+    cluster::{Authority, Observed, ValidatedCluster, ValidatedListener, network::addresses},
     resources,
 };
 use klamm_operator_api::ListenerType;

@@ -1,7 +1,7 @@
 //! The effects of changed NetworkPolicies and certificates. None of them restarts a broker.
 
 use super::{Effect, effect};
-use crate::cluster::{ValidatedCluster, has_network_policies, peers};
+use crate::cluster::{ValidatedCluster, has_network_policies, network::peers};
 
 pub(super) fn changes(before: &ValidatedCluster, after: &ValidatedCluster) -> Vec<Effect> {
     let mut effects = Vec::from_iter(policies(before, after));

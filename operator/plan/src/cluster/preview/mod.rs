@@ -5,8 +5,9 @@ mod partitions;
 mod pools;
 
 use super::{
-    Accepted, Defaults, ObservedPlacement, Served, ValidatedCluster, ValidatedPool, balance, bucket, canary,
-    live_settings, problem::list, removal, roles, serve, validated::broker_ids,
+    Accepted, Defaults, ObservedPlacement, Served, ValidatedCluster, ValidatedPool, backup::bucket, balance,
+    config::live_settings, quorum::roles, removal, rollout::canary, serve, status::problem::list,
+    validated::broker_ids,
 };
 use crate::{
     Refusal, console,

@@ -2,8 +2,8 @@
 
 use super::{Effect, START_SECONDS, effect, named};
 use crate::cluster::{
-    ValidatedCluster, ValidatedPool, ValidatedVolume, choose_voters, problem::list, size_bytes,
-    status::previous_nodes,
+    ValidatedCluster, ValidatedPool, ValidatedVolume, choose_voters, size_bytes,
+    status::{previous_nodes, problem::list},
 };
 use klamm_operator_api::{Cluster, ControllerRole, Role};
 use klamm_types::BrokerId;

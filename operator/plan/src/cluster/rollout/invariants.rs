@@ -8,7 +8,7 @@ use crate::{
     Kind,
     cluster::{
         Observed, ObservedPod, Operation, Plan, RestartTicket, Step, Successor, ValidatedCluster, admission,
-        removal, restore, safe, status::was_ready,
+        backup::restore, removal, rollout::safe, status::was_ready,
     },
 };
 use klamm_operator_api::RolloutStrategy;

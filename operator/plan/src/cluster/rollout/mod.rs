@@ -6,10 +6,18 @@
 //!
 //! `docs/internals/rollouts.md` has the diagram of the states, the invariants and the argument why they hold.
 
+pub(super) mod canary;
+pub(super) mod disruption;
+pub(super) mod drain;
+pub(super) mod eviction;
+pub(super) mod impact;
 mod invariants;
 mod outdated;
+pub(super) mod safe;
 mod state;
 mod ticket;
+pub(super) mod upgrade;
+pub(super) mod version;
 
 pub use invariants::{Invariant, check_invariants};
 pub use outdated::restart_order;
@@ -18,9 +26,10 @@ pub(super) use ticket::returning_broker;
 use super::{
     Observed, Operation, Step, Successor, ValidatedCluster, ValidatedPool, Wait,
     admission::{self, MissingPod},
-    drain, impact,
-    problem::{age_millis, answers},
-    removal, restore, retirement,
+    backup::restore,
+    quorum::retirement,
+    removal,
+    status::problem::{age_millis, answers},
 };
 use crate::{Reason, Refusal};
 use klamm_operator_api::RolloutStatus;

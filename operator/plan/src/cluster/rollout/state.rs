@@ -8,9 +8,12 @@ use super::{
 use crate::cluster::{
     Observed, RestartTicket, Successor, ValidatedCluster, ValidatedPool, Wait,
     admission::{self, Obstacle},
-    balance, ephemeral, removal, safe,
+    balance,
+    quorum::voters::{self, VoterChange},
+    removal,
+    rollout::safe,
     status::was_ready,
-    voters::{self, VoterChange},
+    storage::ephemeral,
 };
 use klamm_types::BrokerId;
 use std::collections::BTreeSet;

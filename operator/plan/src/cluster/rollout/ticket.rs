@@ -2,7 +2,7 @@
 //! away before it and back afterwards.
 
 use super::{is_ready, outdated::OutdatedPod, state::TicketRequest};
-use crate::cluster::{Observed, Operation, RestartTicket, Step, ValidatedCluster, safe};
+use crate::cluster::{Observed, Operation, RestartTicket, Step, ValidatedCluster, rollout::safe};
 use klamm_operator_api::RolloutStrategy;
 use klamm_types::BrokerId;
 

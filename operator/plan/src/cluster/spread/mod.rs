@@ -17,8 +17,10 @@ pub use record::SpreadRecord;
 pub(super) use voters::spread_voters;
 
 use super::{
-    Observed, ObservedNode, Step, Successor, ValidatedCluster, admission, balance, eviction, has_spare_voter,
-    problem::age_millis, rollout::are_all_ready, was_ready,
+    Observed, ObservedNode, Step, Successor, ValidatedCluster, admission, balance, has_spare_voter,
+    rollout::{are_all_ready, eviction},
+    status::problem::age_millis,
+    was_ready,
 };
 use crate::{ConditionState, Reason};
 use klamm_operator_api::{Role, annotation::ACCEPT_SPREAD};

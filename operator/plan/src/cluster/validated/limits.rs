@@ -3,7 +3,7 @@
 use super::node_ids::{self, ids};
 use crate::{
     Reason, Refusal,
-    cluster::{Roles, roles},
+    cluster::{Roles, quorum::roles},
 };
 use klamm_operator_api::{ClusterSpec, Pool, Role};
 

@@ -3,7 +3,7 @@
 use super::{Accepted, Defaults, ValidatedCluster, guard};
 use crate::{
     Reason, Refusal,
-    cluster::{Observed, bucket_use},
+    cluster::{Observed, backup::bucket_use},
 };
 use klamm_operator_api::{Cluster, ClusterSpec};
 

@@ -1,0 +1,157 @@
+//! `spec.standby` and `status.standby`. The brokers decide about the role, so no change of the spec undoes a promotion
+//! (docs/internals/standby.md).
+//!
+//! A standby gets its topics and schemas from its source, and its workers would write everything a second time. So
+//! Topics, Schemas and Connectors wait for the promotion, and both clusters can have the same manifests.
+
+pub use klamm_evidence::Standby as Report;
+
+use super::{bucket::mount_secret, round_up};
+use crate::{Reason, Refusal, cluster::Names};
+use klamm_metadata::config::keys;
+use klamm_operator_api::{Cluster, ClusterSpec, Standby, StandbyRole, StandbyStatus};
+use klamm_pattern::{Pattern, Profile};
+use serde_json::Value;
+use std::collections::BTreeMap;
+
+/// The folder in which pods have the Secret.
+const SECRET_FOLDER: &str = "/run/klamm/standby";
+
+/// The topics in which the workers of tenants store their offsets.
+const TENANT_OFFSETS: &str = ".*klamm-worker-offsets";
+
+/// The status lists this many problems.
+const PROBLEMS_MAX: usize = 10;
+
+/// The message of a resource that waits.
+pub const AWAITS_PROMOTION: &str = "the Cluster is a standby; this takes effect after its promotion";
+
+/// Returns the role that the brokers have last reported.
+#[must_use]
+pub fn role(cluster: &Cluster) -> Option<StandbyRole> {
+    Some(cluster.status.as_ref()?.standby.as_ref()?.role)
+}
+
+/// Returns true if the operator must ask the brokers for the role.
+#[must_use]
+pub fn may_change_role(cluster: &Cluster) -> bool {
+    cluster.spec.standby.is_some() || role(cluster) == Some(StandbyRole::Standby)
+}
+
+/// Returns true if the Cluster is a standby, or has not said yet whether it is one.
+#[must_use]
+pub fn awaits_promotion(cluster: &Cluster) -> bool {
+    role(cluster).map_or(cluster.spec.standby.is_some(), |role| role == StandbyRole::Standby)
+}
+
+/// The topics that a Cluster takes from its source.
+#[derive(Default)]
+pub struct Mirrored {
+    /// `None` if it takes none.
+    excluded: Option<Vec<Pattern>>,
+}
+
+impl Mirrored {
+    #[must_use]
+    pub fn of(cluster: &Cluster) -> Self {
+        let texts = cluster.spec.standby.iter().flat_map(|standby| standby.exclude_topics.iter().flatten());
+        let patterns = texts.filter_map(|text| Pattern::new(text, Profile::BROKER).ok());
+
+        Self { excluded: awaits_promotion(cluster).then(|| patterns.collect()) }
+    }
+
+    #[must_use]
+    pub fn contains(&self, topic: &str) -> bool {
+        let matches = |pattern: &Pattern| matches!(pattern.matches(topic), Ok(true));
+        self.excluded.as_ref().is_some_and(|excluded| !excluded.iter().any(matches))
+    }
+}
+
+/// Without a report the role stays, but the ages are unknown.
+#[must_use]
+pub fn status(report: Option<&Report>, previous: Option<&StandbyStatus>) -> Option<StandbyStatus> {
+    let Some(report) = report else {
+        return Some(StandbyStatus { rpo_seconds: None, offsets_age_seconds: None, ..previous?.clone() });
+    };
+
+    let role = match report.role {
+        klamm_evidence::StandbyRole::Primary => StandbyRole::Primary,
+        klamm_evidence::StandbyRole::Standby => StandbyRole::Standby,
+        klamm_evidence::StandbyRole::Promoted => StandbyRole::Promoted,
+    };
+    let is_standby = role == StandbyRole::Standby;
+    let problems =
+        report.problems.iter().take(PROBLEMS_MAX).map(|one| format!("{}. {}", one.text, one.remedy));
+
+    Some(StandbyStatus {
+        role,
+        rpo_seconds: report.rpo_millis.filter(|_| is_standby).map(round_up),
+        offsets_age_seconds: report.offsets_age_millis.filter(|_| is_standby).map(round_up),
+        stopped_partitions: is_standby.then_some(report.stopped_partitions.cast_signed()),
+        problems: Some(Vec::from_iter(problems)).filter(|all| !all.is_empty()),
+    })
+}
+
+pub(crate) fn mount(spec: &ClusterSpec, template: &mut Value) {
+    if let Some(secret) = spec.standby.as_ref().and_then(|standby| standby.secret_ref.as_ref()) {
+        mount_secret(template, "standby", &secret.name);
+    }
+}
+
+fn check(standby: &Standby) -> Result<(), String> {
+    let is_address = |text: &str| {
+        let parts = text.trim().rsplit_once(':');
+        parts.is_some_and(|(host, port)| {
+            !host.is_empty() && !host.contains('/') && port.parse::<u16>().is_ok()
+        })
+    };
+    if let Some(text) = standby.bootstrap_servers.split(',').find(|text| !is_address(text)) {
+        return Err(format!("bootstrapServers: {text:?} is not an address such as kafka.example.com:9092"));
+    }
+
+    let lists = [
+        ("excludeTopics", &standby.exclude_topics),
+        ("connectorOffsetsTopics", &standby.connector_offsets_topics),
+    ];
+    for (field, patterns) in lists {
+        for text in patterns.iter().flatten() {
+            if text.contains(',') {
+                return Err(format!(
+                    "{field}: {text:?} has a comma; give each expression an element of its own"
+                ));
+            }
+            Pattern::new(text, Profile::BROKER).map_err(|error| format!("{field}: {text:?}: {error}"))?;
+        }
+    }
+    Ok(())
+}
+
+pub(in crate::cluster) fn add_settings(
+    config: &mut BTreeMap<String, String>,
+    names: &Names,
+    spec: &ClusterSpec,
+) -> Result<(), Refusal> {
+    let Some(standby) = &spec.standby else { return Ok(()) };
+    check(standby).map_err(|error| Refusal::new(Reason::InvalidSpec, format!("spec.standby.{error}")))?;
+
+    let mut held = standby.connector_offsets_topics.clone().unwrap_or_default();
+    held.extend([format!("{}-connect-offsets", names.cluster), TENANT_OFFSETS.to_owned()]);
+
+    let settings = [
+        (keys::KLAMM_STANDBY_BOOTSTRAP_SERVERS.name, Some(standby.bootstrap_servers.clone())),
+        (keys::KLAMM_STANDBY_EXCLUDE_TOPICS.name, standby.exclude_topics.as_ref().map(|all| all.join(","))),
+        (keys::KLAMM_STANDBY_CONNECTOR_OFFSETS_TOPICS.name, Some(held.join(","))),
+        (
+            keys::KLAMM_STANDBY_CLIENT_PROPERTIES_FILE.name,
+            standby.secret_ref.as_ref().map(|_| format!("{SECRET_FOLDER}/client.properties")),
+        ),
+    ];
+    for (key, value) in settings {
+        let Some(value) = value else { continue };
+        if config.insert(key.to_owned(), value).is_some() {
+            let message = format!("spec.config: the operator sets {key}; use spec.standby instead");
+            return Err(Refusal::new(Reason::InvalidConfig, message));
+        }
+    }
+    Ok(())
+}
