@@ -1,7 +1,7 @@
 //! Data of earlier versions opens with all records, topic settings, group offsets, users, ACLs, quotas and tokens.
 //!
-//! `earlier_versions/COMMIT.tar.gz` is the log directory of a broker that was built from that commit and ended by SIGKILL. Each change of a format
-//! adds one; `earlier_versions/write.sh` made the last.
+//! `earlier_versions/COMMIT.tar.gz` is the log directory of a broker that was built from that commit and ended by
+//! SIGKILL. `earlier_versions/write.sh` made that of 7ba732f. Each change of a format adds a fixture.
 
 use crate::alone::{Home, SOON, client};
 use base64::{Engine as _, engine::general_purpose::STANDARD};
@@ -29,7 +29,7 @@ use std::{
 };
 
 /// Unpacks the log directory of a commit. `more` are additional settings for the broker that opens it.
-fn unpack(commit: &str, name: &str, more: &[(&str, &str)]) -> Home {
+pub fn unpack(commit: &str, name: &str, more: &[(&str, &str)]) -> Home {
     let home = Home::empty(&format!("{name}-{commit}"), more);
     fs::create_dir_all(&home.path).expect("the folder is new");
     let archive =
@@ -69,7 +69,7 @@ async fn check_group(client: &Cluster) {
 }
 
 /// Reads a partition from its start to its end.
-async fn read(client: &Cluster, topic: &str, partition: i32) -> Vec<Record> {
+pub async fn read(client: &Cluster, topic: &str, partition: i32) -> Vec<Record> {
     let (topic, partition) = (Str::from(topic), PartitionIndex(partition));
     let mut records: Vec<Record> = Vec::new();
     loop {
@@ -83,7 +83,7 @@ async fn read(client: &Cluster, topic: &str, partition: i32) -> Vec<Record> {
     }
 }
 
-fn texts(records: &[Record]) -> Vec<String> {
+pub fn texts(records: &[Record]) -> Vec<String> {
     let text =
         |record: &Record| record.value.as_ref().map(|value| String::from_utf8_lossy(value).into_owned());
     records.iter().map(|record| text(record).unwrap_or_default()).collect()

@@ -5,6 +5,7 @@ mod alone;
 mod answers;
 mod controller;
 mod directories;
+mod earlier_standby;
 mod earlier_versions;
 mod groups;
 mod letter_case;
