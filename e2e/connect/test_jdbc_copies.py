@@ -164,8 +164,9 @@ def test_a_float_with_places_differs_only_in_a_copy_with_fewer(tmp_path, cluster
     assert differences(worker) == [("changed", "id=1", "cut")]
 
 
-def test_a_source_and_a_copy_of_b3454a48_go_on(tmp_path, cluster, postgres):
-    evolved.restore(tmp_path, postgres)
+@pytest.mark.parametrize("commit", ["b3454a48", "f4136dd8"])
+def test_a_source_and_a_copy_of_an_earlier_version_go_on(tmp_path, cluster, postgres, commit):
+    evolved.restore(tmp_path, postgres, commit)
     postgres.query("insert into evolved (a, b) values (5, 6)")
     worker = evolved.start(tmp_path, cluster, postgres)
     wait_for_rows(postgres, "select * from copy order by id", [(1, 1, 2, 7), (2, 3, 4, 7), (3, 5, None, 6)])

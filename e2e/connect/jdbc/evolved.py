@@ -1,7 +1,8 @@
-"""A polled table and its copy after a column was replaced at b3454a48. With that commit's programs in KLAMM_PROGRAMS,
-this file writes their fixture."""
+"""A polled table and its copy after a column was replaced. With a commit's programs in KLAMM_PROGRAMS,
+`evolved.py COMMIT` writes their fixture. That of f4136dd8 has column ids."""
 
 import json
+import sys
 import tempfile
 from pathlib import Path
 
@@ -9,7 +10,6 @@ from harness import Cluster, Worker, servers
 from jdbc.common import HERE
 from test_jdbc import sink, source, wait_for_rows
 
-FIXTURE = HERE / "b3454a48.json"
 CREATE = "create table evolved (id serial primary key, a int, b int); insert into evolved (a, b) values (1, 2), (3, 4)"
 REPLACE = "alter table evolved drop b, add b int default 7"
 COLUMNS = """select attname || ' ' || atttypid::regtype from pg_attribute
@@ -24,10 +24,10 @@ def start(folder, cluster, database):
     return Worker(folder, cluster, connectors).start()
 
 
-def restore(folder, database):
-    fixture = json.loads(FIXTURE.read_text())
+def restore(folder, database, commit):
+    fixture = json.loads((HERE / f"{commit}.json").read_text())
     (folder / "offsets").write_bytes(fixture["offsets"].encode("latin-1"))
-    database.query(f"{CREATE}; {REPLACE}")
+    database.query(f"drop table if exists evolved; {CREATE}; {REPLACE}")
 
     for name, table in fixture["tables"].items():
         key, *others = table["columns"]
@@ -56,7 +56,7 @@ if __name__ == "__main__":
         server = servers.Postgres(Path(scratch)).start()
         brokers = Cluster(Path(scratch, "cluster")).start()
         try:
-            FIXTURE.write_text(json.dumps(record(Path(scratch), brokers, server)) + "\n")
+            (HERE / f"{sys.argv[1]}.json").write_text(json.dumps(record(Path(scratch), brokers, server)) + "\n")
         finally:
             brokers.kill()
             server.kill()

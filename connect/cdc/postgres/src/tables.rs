@@ -1,6 +1,8 @@
 //! A session's knowledge of the tables. It goes by OID, because names change.
 
 mod layouts;
+#[cfg(test)]
+mod stored_ids;
 
 use crate::{
     catalog::{self, Attribute, TableSummary},

@@ -4,6 +4,7 @@ mod cluster;
 mod connectors;
 mod offsets;
 mod status;
+mod stored_resync;
 mod supervisor;
 mod world;
 

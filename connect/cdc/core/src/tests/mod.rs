@@ -4,6 +4,7 @@ mod fixtures;
 mod records;
 mod server;
 mod simulation;
+mod stored_resync;
 mod task;
 
 use crate::{

@@ -6,6 +6,8 @@ mod online_change;
 mod replacement;
 mod review;
 mod state;
+#[cfg(test)]
+mod stored_ids;
 mod targets;
 
 pub use targets::{Layout, Target};

@@ -15,7 +15,7 @@ use std::{fs, path::Path};
 const RECORDS: i64 = 34;
 
 /// The objects of a fixture are in one file: each has a line with its size and key, and then its bytes.
-fn load(format: &str, release: u8) -> Arc<Memory> {
+pub fn load(format: &str, release: u8) -> Arc<Memory> {
     let name = format!("fixtures/{}-{release}.objects", format.to_lowercase());
     let mut rest = bytes::Bytes::from(fs::read(Path::new(env!("CARGO_MANIFEST_DIR")).join(name)).unwrap());
 

@@ -19,6 +19,7 @@ mod restore;
 mod shapes;
 mod sizes;
 mod stated;
+mod stored_ids;
 mod upkeep;
 
 use crate::{
