@@ -8,7 +8,7 @@ use std::mem::discriminant;
 
 use super::encode::is_valid_default;
 use super::print::describe;
-use super::{Field, Kind, Model, Primitive, Type, TypeId, split_name};
+use super::{Field, Kind, Logical, Model, Primitive, Type, TypeId, Unit, split_name};
 use crate::Direction;
 use crate::limits::Budget;
 use crate::verdict::{MAX_PROBLEMS, Problem, Problems};
@@ -49,6 +49,8 @@ struct Comparison<'a> {
 impl Comparison<'_> {
     fn pair(&mut self, reader_id: TypeId, writer_id: TypeId, path: &str) {
         let (reader, writer) = (self.reader.get(reader_id), self.writer.get(writer_id));
+        self.units(reader, writer, path);
+
         match (&reader.kind, &writer.kind) {
             (Kind::Union(readers), Kind::Union(writers)) => self.branches(readers, writers, path),
             (Kind::Union(readers), _) => self.branches(readers, &[writer_id], path),
@@ -71,6 +73,19 @@ impl Comparison<'_> {
                 let remedy = self.direction.pick(backward, format!("keep {read}, and add another field"));
                 self.problems.insert(Problem::new(path, "type-mismatch", text, remedy));
             }
+        }
+    }
+
+    /// Avro's libraries take the number as it is, so 24.90 would be read as 2.490, or a time as one in 1970.
+    fn units(&mut self, reader: &Type, writer: &Type, path: &str) {
+        let (old, new) = self.direction.pick((writer, reader), (reader, writer));
+        let (Some(before), Some(now)) = (unit(old), unit(new)) else { return };
+
+        // The schemas of Connect's converters follow a database, and a refusal would stop its source.
+        if before != now && new.property("connect.name").is_none() {
+            let text = format!("the type changes from {before} to {now}");
+            let remedy = format!("keep {before}, and add another field");
+            self.problems.insert(Problem::new(path, "unit-mismatch", text, remedy));
         }
     }
 
@@ -202,6 +217,20 @@ impl Comparison<'_> {
         let forward = "give it a default in one version, and remove it in the next".to_owned();
         self.problems.insert(Problem::new(path, rule, text, self.direction.pick(backward, forward)));
     }
+}
+
+/// Names what the number of a decimal or a time counts.
+fn unit(of: &Type) -> Option<String> {
+    Some(match of.logical()? {
+        Logical::Decimal(decimal) => format!("the scale {}", decimal.scale),
+        Logical::Date => "days".to_owned(),
+        Logical::Time(unit) | Logical::Timestamp(unit) | Logical::LocalTimestamp(unit) => match unit {
+            Unit::Millis => "milliseconds".to_owned(),
+            Unit::Micros => "microseconds".to_owned(),
+            Unit::Nanos => "nanoseconds".to_owned(),
+        },
+        Logical::Uuid | Logical::Duration => return None,
+    })
 }
 
 fn reads(reader: Primitive, writer: Primitive) -> bool {

@@ -23,7 +23,8 @@ fn the_java_library_agrees() {
     let (mut compatible, mut stricter, mut wrong) = (0, 0, Vec::new());
     for ((reader, writer), answer) in pairs.iter().zip(answers.lines()) {
         let [verdict, reading, text] = answer.split('\t').collect::<Vec<_>>()[..] else { panic!("{answer}") };
-        let rules = broken_rules(&parse(Format::Avro, reader), &parse(Format::Avro, writer));
+        let mut rules = broken_rules(&parse(Format::Avro, reader), &parse(Format::Avro, writer));
+        rules.retain(|rule| *rule != "unit-mismatch"); // Java reads a wrong number, and does not fail
         if rules.is_empty() != (verdict == "compatible" && reading == "reads") {
             wrong.push(format!("{reader} with records of {writer}: {rules:?}, Java: {verdict}, {reading}"));
         }
