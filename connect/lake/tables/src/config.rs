@@ -98,7 +98,8 @@ const RETENTION: Key = Key::new(
     "table.snapshot.retention.ms",
     Type::Long(0, 365 * DAY_MS),
     "3600000",
-    "How long a replaced version can be read.",
+    "How long a replaced version can be read. Unless it is set, the versions before and after a commit of another \
+     engine stay for five days in Iceberg, and for seven in Delta.",
 );
 const ERASURE: Key = Key::new(
     "table.erasure.ms",
@@ -194,6 +195,8 @@ pub struct Config {
     pub commit_interval: Duration,
     /// `None` without maintenance.
     pub retention_ms: Option<i64>,
+    /// The commits of other engines stay for as long as those engines expect.
+    pub keeps_foreign: bool,
 }
 
 fn given(settings: &Settings, key: &Key) -> Option<String> {
@@ -309,6 +312,7 @@ impl Config {
             erasure_ms: settings.number(&ERASURE),
             commit_interval: settings.millis(&COMMIT_INTERVAL),
             retention_ms: settings.flag(&MAINTENANCE).then(|| settings.number(&RETENTION)),
+            keeps_foreign: settings.given(&RETENTION).is_none(),
         })
     }
 
@@ -350,7 +354,7 @@ impl Config {
     pub async fn format(&self, name: &str, creates: bool) -> Result<Option<Box<dyn Format>>> {
         let catalog: Box<dyn Catalog> = match (&self.home, self.store(name), self.dialect) {
             (_, Some(store), Dialect::Delta) => {
-                return Ok(Some(Box::new(Delta::new(store, self.retention_ms, self.deletion_vectors)?)));
+                return Ok(Some(Box::new(Delta::new(store, self)?)));
             }
             (_, Some(store), Dialect::Hudi) => return Ok(Some(Box::new(Hudi::new(store, name)?))),
             (_, Some(store), Dialect::Iceberg) => Box::new(Folder(store)),
@@ -364,7 +368,7 @@ impl Config {
         }
         let Some(loaded) = loaded else { return Ok(None) };
         let store = catalog.store(&loaded).await?;
-        Ok(Some(Box::new(Iceberg::new(catalog, loaded, store, self.retention_ms, self.position_deletes)?)))
+        Ok(Some(Box::new(Iceberg::new(catalog, loaded, store, self)?)))
     }
 
     /// Two formats in one folder would delete each other's files.

@@ -191,6 +191,72 @@ async fn delta_keeps_the_history_that_the_table_demands() {
     }
 }
 
+/// Default settings, an hour later.
+fn aged(memory: &Arc<Memory>, format: &str) -> Arc<Config> {
+    let settings = Settings::from([("topics", "t"), ("table.format", format), ("table.mode", "upsert")]);
+    let mut config = Config::at(&settings, Home::Bucket(memory.clone())).unwrap();
+    config.retention_ms = Some(0);
+    Arc::new(config)
+}
+
+#[tokio::test(start_paused = true)]
+async fn iceberg_keeps_the_snapshots_around_a_commit_of_another_engine() {
+    for (days, stays) in [(4, true), (6, false)] {
+        let memory = Arc::new(Memory::default());
+        let config = aged(&memory, "Iceberg");
+        commit_each(&config, 3).await.unwrap();
+
+        let mut ids = Vec::new();
+        edit_iceberg(&memory, |table| {
+            let own = table["current-snapshot-id"].clone();
+            let snapshots = table["snapshots"].as_array_mut().unwrap();
+            let parent = snapshots.iter().find(|one| one["snapshot-id"] == own).unwrap();
+            let parent = parent["parent-snapshot-id"].clone();
+            let foreign = snapshots.iter_mut().find(|one| one["snapshot-id"] == parent).unwrap();
+
+            foreign["summary"].as_object_mut().unwrap().remove("klamm.progress");
+            foreign["timestamp-ms"] = (crate::now_ms() - days * 86_400_000).into();
+            ids = vec![parent, foreign["parent-snapshot-id"].clone()];
+        });
+        commit_each(&config, 20).await.unwrap();
+
+        let table = edit_iceberg(&memory, |_| {});
+        let snapshots = table["snapshots"].as_array().unwrap();
+        assert!(snapshots.len() <= 6, "our own snapshots expire");
+        for id in ids {
+            assert_eq!(snapshots.iter().any(|one| one["snapshot-id"] == id), stays, "{days}");
+            assert_eq!(!keys(&memory, &format!("/snap-{id}")).is_empty(), stays, "{days}");
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn delta_keeps_the_versions_around_a_commit_of_another_engine() {
+    let key = |version: usize| format!("tables/t/_delta_log/{version:020}.json");
+    for (days, stays) in [(6, true), (8, false)] {
+        let memory = Arc::new(Memory::default());
+        let config = aged(&memory, "Delta");
+        commit_each(&config, 14).await.unwrap();
+
+        let writer = open(&config).await.unwrap();
+        let files: Vec<String> = writer.table.state().files.iter().map(|file| file.key.clone()).collect();
+        let version =
+            (0..99).rfind(|version| memory.inner().objects.contains_key(&key(*version))).unwrap() + 1;
+        let commit = json!({"commitInfo": {"timestamp": crate::now_ms() - days * 86_400_000}});
+        memory.inner().objects.insert(key(version), commit.to_string().into());
+        commit_each(&config, 45).await.unwrap();
+        commit_each(&config, 70).await.unwrap();
+
+        let has = |part: &str| !keys(&memory, part).is_empty();
+        assert_eq!(files.iter().all(|file| has(file)), stays, "{days}");
+        let checkpoint = (0..version).rfind(|one| has(&format!("{one:020}.checkpoint")));
+        let is_readable = checkpoint.is_some_and(|first| (first..=version).all(|one| has(&key(one))));
+        assert_eq!(is_readable, stays, "{days}");
+        assert!(!has(&key(version + 5)), "our own versions expire");
+        assert_eq!(stored(&config).await, expected(&config, 70));
+    }
+}
+
 #[tokio::test(start_paused = true)]
 async fn no_row_of_an_append_only_table_changes() {
     let (_, config) = delta_with("upsert", json!({"delta.appendOnly": "true"})).await;

@@ -1,6 +1,7 @@
 //! Delta Lake, with reader version 1 and writer versions up to 4, or with deletion vectors.
 
 mod checkpoint;
+mod foreign;
 mod log;
 mod properties;
 mod rollback;
@@ -10,6 +11,7 @@ mod vectors;
 
 use super::{Change, Format, NewFile, State};
 use crate::{
+    config::Config,
     error::{Failure, Result},
     partitions::Term,
     rows::{Dialect, MEMO_PROPERTY},
@@ -17,6 +19,7 @@ use crate::{
     sweep::Mark,
 };
 use async_trait::async_trait;
+use foreign::ForeignCommits;
 use iceberg::spec::{PartitionSpec, SchemaRef};
 use klamm_connect_commits::Progress;
 use log::{Listing, Log};
@@ -31,6 +34,8 @@ pub struct Delta {
     state: State,
     /// `None` if versions never expire.
     retention_ms: Option<i64>,
+    /// `None` if they expire like our own.
+    foreign: Option<ForeignCommits>,
     /// The id that the table gets if this writer creates it.
     new_id: String,
     vectors: Vectors,
@@ -39,16 +44,17 @@ pub struct Delta {
 }
 
 impl Delta {
-    pub fn new(store: Store, retention_ms: Option<i64>, wants_vectors: bool) -> Result<Self> {
+    pub fn new(store: Store, config: &Config) -> Result<Self> {
         Ok(Self {
             store,
             log: Log::default(),
             listing: Listing::default(),
             state: State::absent()?,
-            retention_ms,
+            retention_ms: config.retention_ms,
+            foreign: config.keeps_foreign.then(ForeignCommits::default),
             new_id: uuid::Uuid::new_v4().to_string(),
             vectors: Vectors::default(),
-            wants_vectors,
+            wants_vectors: config.deletion_vectors,
         })
     }
 
@@ -262,11 +268,16 @@ impl Format for Delta {
             checkpoint::write(&self.store, &self.log).await?;
         }
 
+        let mut needed = self.log.keys();
+        if let Some(foreign) = &mut self.foreign {
+            needed.extend(foreign.keys(&self.store, &self.listing, oldest, now_ms).await?);
+        }
+
         let cut = self.first_needed(files_ms.max(self.log.log_retention_ms()), now_ms);
-        for key in self.listing.keys_before(cut) {
+        for key in self.listing.keys_before(cut).filter(|key| !needed.contains(*key)) {
             self.store.delete(key).await?;
         }
-        Ok(self.log.keys())
+        Ok(needed)
     }
 
     fn holds_expired_rows(&self) -> bool {

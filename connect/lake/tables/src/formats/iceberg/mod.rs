@@ -10,6 +10,7 @@ mod retention;
 
 use super::{Change, Demands, File, Format, State};
 use crate::{
+    config::Config,
     error::{Failure, Result},
     foreign::{IdentityPartition, Projection},
     partitions::{self, Term},
@@ -23,6 +24,7 @@ use iceberg::spec::{
     TableMetadataBuilder, Transform,
 };
 use manifests::Manifests;
+use retention::Policy;
 use std::{collections::HashSet, sync::Arc};
 
 pub use catalog::{Catalog, Folder, Loaded};
@@ -37,6 +39,7 @@ pub struct Iceberg {
     state: State,
     /// `None` if snapshots never expire.
     retention_ms: Option<i64>,
+    keeps_foreign: bool,
     /// Snapshots up to this sequence number may expire.
     surveyed: i64,
     /// The setting `table.position.deletes`.
@@ -44,22 +47,17 @@ pub struct Iceberg {
 }
 
 impl Iceberg {
-    pub fn new(
-        catalog: Box<dyn Catalog>,
-        loaded: Loaded,
-        store: Store,
-        retention_ms: Option<i64>,
-        allows_position_deletes: bool,
-    ) -> Result<Self> {
+    pub fn new(catalog: Box<dyn Catalog>, loaded: Loaded, store: Store, config: &Config) -> Result<Self> {
         Ok(Self {
             catalog,
             store,
             loaded,
             manifests: Manifests::default(),
             state: State::absent()?,
-            retention_ms,
+            retention_ms: config.retention_ms,
+            keeps_foreign: config.keeps_foreign,
             surveyed: -1,
-            allows_position_deletes,
+            allows_position_deletes: config.position_deletes,
         })
     }
 
@@ -73,9 +71,9 @@ impl Iceberg {
     }
 
     /// Returns `None` while no snapshot may expire.
-    fn active_retention_ms(&self) -> Option<i64> {
-        self.retention_ms
-            .filter(|_| self.collects_garbage() && self.state.demands.maintenance_pause().is_none())
+    fn active_policy(&self) -> Option<Policy> {
+        let is_active = self.collects_garbage() && self.state.demands.maintenance_pause().is_none();
+        Some(Policy { age_ms: self.retention_ms.filter(|_| is_active)?, keeps_foreign: self.keeps_foreign })
     }
 
     fn expire_snapshots(
@@ -83,11 +81,11 @@ impl Iceberg {
         builder: TableMetadataBuilder,
         evolved: &TableMetadata,
     ) -> Result<TableMetadataBuilder> {
-        let Some(retention_ms) = self.active_retention_ms() else { return Ok(builder) };
+        let Some(policy) = self.active_policy() else { return Ok(builder) };
         let base = &self.loaded.metadata;
         let now_ms = crate::now_ms().max(base.last_updated_ms() + 1);
 
-        let mut expired = retention::expired(&self.loaded, retention_ms, now_ms);
+        let mut expired = retention::expired(&self.loaded, policy, now_ms);
         expired.retain(|snapshot| snapshot.sequence_number() <= self.surveyed);
         let ids: Vec<i64> = expired.into_iter().map(Snapshot::snapshot_id).collect();
 
@@ -278,8 +276,8 @@ impl Format for Iceberg {
     }
 
     fn holds_expired_rows(&self) -> bool {
-        let holds = |retention_ms| retention::holds_expired_rows(&self.loaded, retention_ms, crate::now_ms());
-        self.active_retention_ms().is_some_and(holds)
+        let holds = |policy| retention::holds_expired_rows(&self.loaded, policy, crate::now_ms());
+        self.active_policy().is_some_and(holds)
     }
 
     /// Engines write only into these folders, so a file in another one was imported.

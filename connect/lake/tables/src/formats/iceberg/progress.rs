@@ -37,6 +37,10 @@ struct ForeignRun {
     progress: BTreeMap<String, i64>,
 }
 
+pub fn is_foreign(snapshot: &Snapshot) -> bool {
+    !snapshot.summary().additional_properties.contains_key(NAME)
+}
+
 fn foreign_runs(metadata: &TableMetadata) -> Result<Vec<ForeignRun>> {
     Ok(serde_json::from_str(metadata.properties().get(FOREIGN).map_or("[]", String::as_str))?)
 }
@@ -44,8 +48,7 @@ fn foreign_runs(metadata: &TableMetadata) -> Result<Vec<ForeignRun>> {
 /// Returns the properties for the commit that takes the table from the progress `before` to `next`.
 pub fn properties(base: &Loaded, before: &Progress, next: String) -> Result<HashMap<String, String>> {
     let metadata = &base.metadata;
-    let is_foreign = |snapshot: &&Snapshot| !snapshot.summary().additional_properties.contains_key(NAME);
-    let foreign = ancestors(metadata, metadata.current_snapshot_id()).take_while(is_foreign);
+    let foreign = ancestors(metadata, metadata.current_snapshot_id()).take_while(|one| is_foreign(one));
     let newest =
         ForeignRun { snapshots: foreign.map(Snapshot::snapshot_id).collect(), progress: before.encode() };
 

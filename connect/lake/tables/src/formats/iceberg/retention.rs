@@ -1,6 +1,6 @@
 //! Iceberg's "Snapshot Retention Policy". The table and the connector can each demand a history, and the longer wins.
 
-use super::{Loaded, ancestors};
+use super::{Loaded, ancestors, progress};
 use iceberg::spec::{Operation, Snapshot, TableMetadata};
 use klamm_connect_commits::Retention;
 use serde_json::Value;
@@ -11,6 +11,13 @@ const METADATA_FILES: i64 = 100;
 const SNAPSHOT_AGE_MS: i64 = 5 * 86_400_000;
 /// A table with fewer unused schemas keeps them, so most tables never ask their catalog for this newer update.
 const SCHEMAS_PER_REMOVAL: usize = 4;
+
+/// The history that the connector demands.
+#[derive(Clone, Copy)]
+pub struct Policy {
+    pub age_ms: i64,
+    pub keeps_foreign: bool,
+}
 
 /// As in Java, each value but `true` is false.
 pub fn is_off(metadata: &TableMetadata, name: &str) -> bool {
@@ -31,25 +38,25 @@ pub fn metadata_files(metadata: &TableMetadata) -> i64 {
 }
 
 /// Returns the snapshots that expire with the next commit.
-pub fn expired(loaded: &Loaded, retention_ms: i64, now_ms: i64) -> Vec<&Snapshot> {
-    unretained(loaded, retention_ms, now_ms, Retention::expired)
+pub fn expired(loaded: &Loaded, policy: Policy, now_ms: i64) -> Vec<&Snapshot> {
+    unretained(loaded, policy, now_ms, Retention::expired)
 }
 
 /// True if empty commits would expire a snapshot that has removed files or is the last with them. They are appends
 /// themselves, so they come to an end.
-pub fn holds_expired_rows(loaded: &Loaded, retention_ms: i64, now_ms: i64) -> bool {
+pub fn holds_expired_rows(loaded: &Loaded, policy: Policy, now_ms: i64) -> bool {
     let is_append = |snapshot: &&Snapshot| snapshot.summary().operation == Operation::Append;
     let main = ancestors(&loaded.metadata, loaded.metadata.current_snapshot_id());
     let continued: HashSet<i64> = main.filter(is_append).filter_map(Snapshot::parent_snapshot_id).collect();
 
-    let outdated = unretained(loaded, retention_ms, now_ms, Retention::outdated);
+    let outdated = unretained(loaded, policy, now_ms, Retention::outdated);
     outdated.iter().any(|snapshot| !is_append(snapshot) || !continued.contains(&snapshot.snapshot_id()))
 }
 
 /// No snapshot of a tag or of a branch's history expires. `count_on_main` counts the old ones of the main branch.
 fn unretained(
     loaded: &Loaded,
-    retention_ms: i64,
+    policy: Policy,
     now_ms: i64,
     count_on_main: fn(Retention, &[i64], i64) -> usize,
 ) -> Vec<&Snapshot> {
@@ -66,9 +73,18 @@ fn unretained(
         let count_old = if is_at_main { count_on_main } else { Retention::expired };
         let count = match reference["type"].as_str() {
             Some("tag") => 1,
-            _ => line.len() - count_old(policy(metadata, reference, retention_ms), &times, now_ms),
+            _ => line.len() - count_old(of_branch(metadata, reference, policy.age_ms), &times, now_ms),
         };
         kept.extend(line.iter().take(count).map(|snapshot| snapshot.snapshot_id()));
+    }
+
+    // Other engines rely on Iceberg's default, as for the rollback of a wrong `DELETE`. To keep our own snapshots for so
+    // long would make each commit write tens of thousands of them.
+    let age_ms = limit(metadata, "history.expire.max-snapshot-age-ms").unwrap_or(SNAPSHOT_AGE_MS);
+    for snapshot in metadata.snapshots().filter(|snapshot| progress::is_foreign(snapshot)) {
+        if policy.keeps_foreign && now_ms - snapshot.timestamp_ms() < age_ms {
+            kept.extend([snapshot.snapshot_id()].into_iter().chain(snapshot.parent_snapshot_id()));
+        }
     }
 
     let mut old: Vec<&Snapshot> = ancestors(metadata, current).collect();
@@ -76,7 +92,6 @@ fn unretained(
 
     // A rollback can be undone until a snapshot from after it expires.
     let horizon = old.first().map_or(0, |snapshot| snapshot.sequence_number());
-    let age_ms = limit(metadata, "history.expire.max-snapshot-age-ms").unwrap_or(SNAPSHOT_AGE_MS);
     old.extend(abandoned(loaded).filter(|snapshot| {
         snapshot.sequence_number() < horizon
             && now_ms - snapshot.timestamp_ms() >= age_ms
@@ -122,7 +137,7 @@ pub fn unused_schemas(metadata: &TableMetadata) -> Vec<i32> {
     if unused.len() < SCHEMAS_PER_REMOVAL { Vec::new() } else { unused }
 }
 
-fn policy(metadata: &TableMetadata, branch: &Value, retention_ms: i64) -> Retention {
+fn of_branch(metadata: &TableMetadata, branch: &Value, retention_ms: i64) -> Retention {
     let demanded = |name: &str| {
         branch[name].as_i64().or(limit(metadata, &format!("history.expire.{name}"))).unwrap_or(0)
     };
