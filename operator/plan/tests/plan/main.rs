@@ -23,6 +23,7 @@ mod damage;
 mod disks;
 mod disruption;
 mod drain;
+mod earlier_records;
 mod edits;
 mod endorsement;
 mod fake;
