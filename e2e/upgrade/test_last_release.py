@@ -41,7 +41,7 @@ REPORTS = [
 # These must exist, but their values differ between two runs of one version.
 VARYING = [
     r"[._](seconds|time|rate)\b|latency",
-    r"process_|linux_disk|disk_free|\.free$|connections_open|connection_count|memory_requests_free",
+    r"process_|linux_disk|disk_free|\.free$|connections_(open|used)|connection_count|memory_requests_free",
     r"quorum_epoch",
     r"raftmetrics_(current_(leader|vote|epoch)|high_watermark|log_end)|^cluster quorum.*\.(end|lag|role|epoch)$",
 ]

@@ -31,7 +31,7 @@ struct Arguments {
     #[arg(long)]
     check: bool,
     /// For `klamm connect`: a CDC connector that last ran on Java needs Java
-    #[arg(long, hide = true, env = "KLAMM_KEEP_JAVA")]
+    #[arg(long, hide = true)]
     keep_java: bool,
     /// List the classes of connectors
     #[arg(long, conflicts_with = "worker")]

@@ -83,8 +83,7 @@ pub async fn needs_java(paths: &[PathBuf], keeps_java: bool) -> bool {
 
 async fn check(paths: &[PathBuf], keeps_java: bool) -> std::io::Result<Output> {
     let mut check = Command::new(native_program());
-    // An older klamm-worker in the PATH would refuse an option.
-    check.env("KLAMM_KEEP_JAVA", keeps_java.to_string());
+    check.args(keeps_java.then_some("--keep-java"));
     check.args(["--check", "--"]).args(paths).stdin(Stdio::null()).kill_on_drop(true).output().await
 }
 
