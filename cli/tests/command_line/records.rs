@@ -168,8 +168,8 @@ async fn last_counts_records_and_no_markers() {
 
     for (count, all, committed) in [(0, "", ""), (1, "y", "c"), (2, "xy", "bc"), (4, "bcxy", "abc")] {
         let command = format!("consume lines --last {count} --to-end -F %s");
-        assert_eq!(home.succeed(&command, b""), all);
-        assert_eq!(home.succeed(&format!("{command} --isolation-level read_committed"), b""), committed);
+        assert_eq!(home.succeed(&command, b""), committed);
+        assert_eq!(home.succeed(&format!("{command} --isolation-level read_uncommitted"), b""), all);
     }
 }
 

@@ -16,7 +16,7 @@ mod writer;
 pub use decoder::{Decoded, Decoder};
 pub use formats::Formats;
 
-use crate::{connection::Connection, place::Place, topics};
+use crate::{connection::Connection, output, place::Place, topics};
 use anyhow::{bail, ensure};
 use clap::{ArgGroup, Args, ValueEnum};
 use codecs::{Formatter, Type};
@@ -68,7 +68,7 @@ pub struct Arguments {
     group: Option<String>,
     /// `read_committed` leaves out aborted transactions, and waits for open ones
     #[arg(long, value_name = "LEVEL", value_parser = ["read_uncommitted", "read_committed"])]
-    #[arg(default_value = "read_uncommitted")]
+    #[arg(default_value = "read_committed")]
     isolation_level: String,
     /// Print only the records that match, such as 'value.total > 100 and headers.source = shop'
     #[arg(long, value_name = "CONDITION", value_parser = parse_filter)]
@@ -252,11 +252,21 @@ async fn stops(
     arguments: &Arguments,
 ) -> klamm_sdk::Result<Offsets> {
     let Some(until) = arguments.until() else { return Ok(Offsets::new()) };
+    // These come first, so that only an open transaction can give a lower stop.
+    let ends = Place::End.offsets(cluster, partitions).await?;
+    let wanted = if until == Place::End { ends.clone() } else { until.offsets(cluster, partitions).await? };
+
     let mut stops = offsets(cluster, partitions, Place::End, arguments).await?;
-    if until != Place::End {
-        for (key, offset) in until.offsets(cluster, partitions).await? {
-            stops.entry(key).and_modify(|end| *end = offset.min(*end));
+    for (key, offset) in wanted {
+        let Some(stop) = stops.get_mut(&key) else { continue };
+        if offset.min(ends[&key]) > *stop {
+            let (topic, index) = &key;
+            output::progress(format_args!(
+                "klamm: {topic}-{index} is read up to offset {stop}, where an open transaction begins; \
+                 --isolation-level read_uncommitted reads on"
+            ));
         }
+        *stop = offset.min(*stop);
     }
     Ok(stops)
 }
