@@ -339,12 +339,12 @@ def test_9_the_publication_breaks_no_update(capture):
     remedy = r"ALTER TABLE \S*keyless\S* REPLICA IDENTITY FULL"
     assert re.search(remedy, capture.check(capture.including("items", "keyless"))[1])
     capture.start(capture.including("items", "keyless"))
-    notice = capture.wait_until_raised(ATTENTION, remedy)
+    capture.wait_for(1, "keyless")
     capture.run("update keyless set id = 2")
+    notice = capture.wait_until_raised(ATTENTION, remedy)
 
     capture.run(re.search(remedy, notice)[0])
     capture.wait_for(2, "keyless")
-    capture.wait_until_healthy()
 
 
 @on_all

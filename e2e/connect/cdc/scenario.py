@@ -33,7 +33,7 @@ def setting_sets(database):
     masks = {
         "column.exclude.list": f"{people}.note",
         "column.truncate.to.4.chars": f"{people}.name",
-        "column.mask.with.6.chars": f"{people}.card,{qualified(database, 'pairs')}.b",
+        "column.mask.with.6.chars": f"{people}.card",
         "column.mask.hash.SHA-256.with.salt.pepper": f"{people}.email",
         "column.mask.hash.v2.SHA-256.with.salt.pepper": f"{qualified(database, 'keyless')}.b",
         "tombstones.on.delete": False,

@@ -92,6 +92,16 @@ impl Checkpoints {
         Ok(())
     }
 
+    /// See [`Session::take_floor`](crate::Session::take_floor).
+    pub async fn floor(&self) -> Result<Option<Position>> {
+        Ok(self.notes.get(&self.key("floor")).await?.filter(|floor| !floor.is_empty()))
+    }
+
+    /// `None` removes it.
+    pub async fn set_floor(&self, floor: Option<Position>) -> Result<()> {
+        self.notes.put(self.key("floor"), floor.unwrap_or_default()).await
+    }
+
     pub async fn restore(&mut self, offset: &Position) -> Result<Restored> {
         let Some(own) = offset.get(OWN) else { return Ok(Restored::default()) };
         let checkpoint: Checkpoint =

@@ -151,6 +151,22 @@ impl Config {
 
     /// True unless it is certain that no EventRouter gets the table's records.
     pub fn is_outbox(&self, table: &TableName) -> Result<bool, Problem> {
+        self.reaches_router(table, true)
+    }
+
+    /// True if an EventRouter gets the table's records, provided that no earlier transform changes their topic.
+    pub fn is_routed(&self, table: &TableName) -> Result<bool, Problem> {
+        self.reaches_router(table, false)
+    }
+
+    #[must_use]
+    pub fn has_router(&self) -> bool {
+        let kind = |name: &&str| self.settings.0.get(&format!("transforms.{name}.type"));
+        let transforms = self.settings.list(&common::TRANSFORMS);
+        transforms.iter().filter_map(kind).any(|kind| kind.trim().ends_with("EventRouter"))
+    }
+
+    fn reaches_router(&self, table: &TableName, may_be_renamed: bool) -> Result<bool, Problem> {
         let text = |name: String| self.settings.0.get(&name).map_or("", |value| value.trim());
 
         for (place, transform) in self.settings.list(&common::TRANSFORMS).into_iter().enumerate() {
@@ -159,9 +175,8 @@ impl Config {
                 continue;
             }
 
-            // An earlier transform may change the topic.
             let pattern = text(format!("predicates.{}.pattern", own("predicate")));
-            if pattern.is_empty() || place > 0 {
+            if pattern.is_empty() || (may_be_renamed && place > 0) {
                 return Ok(true);
             }
             let matches =

@@ -1,15 +1,18 @@
 //! Compares the settings with the tables that exist. Patterns go by name, so a typo or a new name escapes them.
 
 use crate::{
-    Config, TableName,
+    Config, Database, TableName,
     filter::{entries, patterns},
     health,
     records::{is_column_rule, public_name, table_topic},
     settings::{COLUMN_LISTS, TABLE_LISTS},
 };
-use klamm_connect_api::{Notice, Remarks};
-use klamm_connect_core::Problem;
-use std::collections::{BTreeMap, HashMap};
+use klamm_connect_api::{Error, Notice, Remarks};
+use klamm_connect_core::{Problem, Severity};
+use std::{
+    collections::{BTreeMap, HashMap},
+    sync::Arc,
+};
 
 /// The names of each table's columns.
 pub type Inventory = BTreeMap<TableName, Vec<String>>;
@@ -79,6 +82,97 @@ fn find_unmatched<'a>(config: &'a Config, inventory: &Inventory) -> Result<Vec<(
         }
     }
     Ok(found)
+}
+
+fn hides_columns(setting: &str) -> bool {
+    setting == COLUMN_LISTS[1].name || setting.starts_with("column.mask.")
+}
+
+/// Refuses each mask or exclusion that would not hide its column. `keys` has the key columns of each captured table.
+pub fn check_hidden(
+    config: &Config,
+    inventory: &Inventory,
+    keys: &Inventory,
+) -> Result<Vec<Problem>, Problem> {
+    let mut problems = Vec::new();
+
+    for (setting, list) in config.settings.0.iter().filter(|(setting, _)| hides_columns(setting)) {
+        let setting = public_name(setting);
+        for entry in entries(list) {
+            let leak = find_leak(config, setting, &entry, inventory, keys)?;
+            problems.extend(leak.map(|leak| Problem::error(setting, leak)));
+        }
+    }
+    Ok(problems)
+}
+
+fn find_leak(
+    config: &Config,
+    setting: &str,
+    entry: &str,
+    inventory: &Inventory,
+    keys: &Inventory,
+) -> Result<Option<String>, Problem> {
+    let pattern = patterns(setting, &entry.replace(',', "\\,"))?;
+    // As a plain name, it may have quotes, a wrong schema, or a database before the schema.
+    let plain = entry.replace("[.]", ".").replace(['\\', '"', '`'], "").to_lowercase();
+    let is_plain = !plain.contains(['*', '+', '?', '[', '(', '|']);
+
+    let mut has_match = false;
+    let mut missed = None;
+    for (table, columns) in inventory {
+        for column in columns {
+            let name = format!("{table}.{column}");
+            let is_match = pattern.matches(&name)?;
+            has_match |= is_match;
+            let Some(key) = keys.get(table) else { continue };
+
+            if is_match {
+                let is_key = if config.has_custom_key(table, columns) {
+                    config.has_custom_key(table, std::slice::from_ref(column))
+                } else {
+                    key.contains(column)
+                };
+                if is_key {
+                    return Ok(Some(format!(
+                        "{entry} would not hide {name}, because the key of each record has that column. Name other \
+                         columns in message.key.columns, or take it out of the pattern."
+                    )));
+                }
+            } else if !has_match && missed.is_none() {
+                let short = format!("{}.{column}", table.table);
+                let lower = format!(".{short}").to_lowercase();
+                let is_meant = pattern.matches(column)?
+                    || pattern.matches(&short)?
+                    || (is_plain
+                        && (format!(".{plain}").ends_with(&lower) || plain == column.to_lowercase()))
+                    || pattern.matches(&name.to_lowercase())?
+                    || pattern.matches(&name.to_uppercase())?;
+                let is_shown = || -> Result<bool, Problem> {
+                    Ok(config.filter.has_column(table, column)?
+                        && config.column_rules.visible_length(&name)? > 0)
+                };
+                if is_meant && is_shown()? {
+                    missed = Some(name);
+                }
+            }
+        }
+    }
+
+    Ok(missed.filter(|_| !has_match).map(|name| {
+        format!("{entry} would not hide {name}, because a pattern must match that whole name. Write {name}.")
+    }))
+}
+
+/// Fails if the database shows that a mask or an exclusion would not hide its column.
+pub(crate) async fn refuse_leaks(database: &dyn Database, config: &Arc<Config>) -> Result<(), Error> {
+    if !config.settings.0.keys().any(|setting| hides_columns(setting)) {
+        return Ok(());
+    }
+
+    let mut problems = database.probe(config).await;
+    problems.retain(|problem| problem.severity == Severity::Error && hides_columns(&problem.key));
+    if problems.is_empty() { Ok(()) } else { Err(problems.into()) }
 }
 
 /// Fails if `table` would publish what the settings hide under `alias`, which is another name for its rows.

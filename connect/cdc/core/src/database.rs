@@ -48,6 +48,8 @@ pub struct Resume<'a> {
     pub offset: &'a Position,
     /// The result of [`Session::state`] for exactly this offset. `None` if Debezium or the user wrote the offset.
     pub state: Option<&'a str>,
+    /// The last result of [`Session::take_floor`]. It outlasts an edit of the offset.
+    pub floor: Option<&'a Position>,
 }
 
 pub enum Opened {
@@ -82,6 +84,11 @@ pub trait Session: Send {
 
     /// State that belongs to the offset and changes rarely, such as table definitions.
     fn state(&mut self) -> Option<Arc<str>> {
+        None
+    }
+
+    /// Returns the offset behind DDL that the stream has just passed, if a start before it without state is harmful.
+    fn take_floor(&mut self) -> Option<Position> {
         None
     }
 
@@ -142,6 +149,8 @@ pub struct ListedTable {
     pub foreign_keys: u32,
     /// The server leaves out some of its rows or changes, beyond what the connector's settings say.
     pub is_filtered: bool,
+    /// The stream has only its inserts and truncates.
+    pub is_insert_only: bool,
 }
 
 impl ListedTable {
@@ -156,6 +165,7 @@ impl ListedTable {
             successor: None,
             foreign_keys: 0,
             is_filtered: false,
+            is_insert_only: false,
         }
     }
 }
@@ -166,16 +176,18 @@ pub enum ChunkRange {
     After(Option<Cursor>),
     /// The row with the key of a [`KeyMove`](crate::KeyMove), if it exists.
     At(Cursor),
-    /// The next rows of one query over a table without a key. Only `offset`, `state`, `confirm` and `snapshot_source`
-    /// are called until its last chunk.
+    /// The next rows of one query over a table without a key, or over an outbox in the order of its inserts. Only
+    /// `offset`, `state`, `take_floor`, `confirm` and `snapshot_source` are called until its last chunk.
     Whole,
 }
 
 pub enum ChunkRead {
     Rows(Chunk),
-    /// The table is locked or gone, its key is gone, or a commit is not visible yet. The task streams on, lists the
-    /// tables and tries again. Users see the notice if this lasts.
+    /// The stream must advance first. The task streams on, lists the tables and tries again. Users see the notice if
+    /// this lasts.
     Later(Notice),
+    /// The same for a cause that ends without the stream: the table is locked or gone, or a commit is not visible yet.
+    Blocked(Notice),
 }
 
 #[derive(Clone, Debug)]

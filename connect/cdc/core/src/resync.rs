@@ -66,7 +66,10 @@ impl Resyncs {
         for mut table in tables {
             table.is_streamed_whole &= self.restart.is_none();
             let is_wanted = !adopts_tables && self.config.wants_snapshot(&table.name)?;
-            let demand = self.decide(&table, known.remove(&table.name), is_wanted)?;
+            let demand = match self.decide(&table, known.remove(&table.name), is_wanted)? {
+                Demand::Snapshot if self.config.is_routed(&table.name)? => Demand::Outbox,
+                demand => demand,
+            };
 
             if let Some(restart) = self.restart.as_ref().filter(|restart| restart.has_missed_deletes)
                 && !matches!(demand, Demand::Resync(_))

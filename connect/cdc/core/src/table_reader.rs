@@ -49,7 +49,7 @@ impl CaptureReader {
     async fn connect(&mut self) -> Result<Box<dyn RowReader>> {
         let offset = self.offsets.get(&self.partition).await?.unwrap_or_default();
         let state = self.checkpoints.restore(&offset).await?.database;
-        let resume = Resume { offset: &offset, state: state.as_deref() };
+        let resume = Resume { offset: &offset, state: state.as_deref(), floor: None };
         let mut rows = self.database.open_reader(&self.config, resume).await?;
 
         let listed = rows.tables().await?;

@@ -61,6 +61,8 @@ pub struct CaptureTask {
     lock_watch: JoinSet<()>,
     position: Option<Position>,
     state: Option<Arc<str>>,
+    /// A floor that is not stored yet.
+    floor: Option<Position>,
     writer: RecordWriter,
     heartbeat_at: Instant,
     heartbeat_query: mpsc::Sender<()>,
@@ -72,6 +74,8 @@ pub struct CaptureTask {
     /// The time at which the snapshot last advanced or had nothing to do.
     advanced_at: Instant,
     hindrance: Option<Notice>,
+    /// The hindrance is [`ChunkRead::Blocked`].
+    is_blocked: bool,
     /// The `source` block at the time of the last chunk's query.
     chunk_source: Option<Struct>,
 
@@ -91,6 +95,11 @@ impl CaptureTask {
         let Services { connector, offsets, notes, remarks, memory } = services;
         let partition = config.partition();
         let stored = offsets.get(&partition).await?;
+
+        // The check that accepted the settings may not have reached the database.
+        if stored.is_none() {
+            coverage::refuse_leaks(database.as_ref(), &config).await?;
+        }
 
         let mut checkpoints = Checkpoints::new(notes, &connector, &partition);
         let keeps_null = checkpoints.began_natively(stored.is_some()).await?;
@@ -139,12 +148,14 @@ impl CaptureTask {
             lock_watch: JoinSet::new(),
             position: stored.clone(),
             state: restored.database,
+            floor: None,
             heartbeat_at: now,
             snapshots: restored.snapshots.filter(|_| !repeats_snapshot).unwrap_or_default(),
             list_at: now,
             chunk_at: now,
             advanced_at: now,
             hindrance: None,
+            is_blocked: false,
             chunk_source: None,
             partition,
             checkpoints,
@@ -165,9 +176,11 @@ impl CaptureTask {
     /// With `adopts_tables`, the captured tables have had their snapshot, as from Debezium.
     async fn connect(&mut self, mut adopts_tables: bool) -> Result<Box<dyn Session>> {
         let has_run = self.position.is_some();
+        let floor = self.checkpoints.floor().await?;
 
         let mut session = loop {
-            let resume = self.position.as_ref().map(|offset| Resume { offset, state: self.state.as_deref() });
+            let state = self.state.as_deref();
+            let resume = self.position.as_ref().map(|offset| Resume { offset, state, floor: floor.as_ref() });
             match self.database.open(&self.config, resume, &self.remarks).await? {
                 Opened::Session(session) => break session,
                 Opened::PositionLost { cause, is_same_database } => {
@@ -176,6 +189,10 @@ impl CaptureTask {
             }
             adopts_tables = false;
         };
+        // It may be a position in another log.
+        if self.position.is_none() && floor.is_some() {
+            self.checkpoints.set_floor(None).await?;
+        }
         if let (Some(_), Some(stored)) = (&self.position, &self.health.standing.borrow().stored) {
             session.confirm(stored);
         }
@@ -214,7 +231,12 @@ impl CaptureTask {
         coverage::check_topics(&self.config, listed.iter().map(|table| table.name.clone()))?;
 
         let before = self.snapshots.tables().clone();
+        let current = self.snapshots.current().map(|table| table.name.clone());
         self.resyncs.list(&mut self.snapshots, listed, adopts_tables)?;
+        // The pause was for another table, and the stream must not run before an outbox is read.
+        if self.snapshots.current().map(|table| &table.name) != current.as_ref() {
+            self.chunk_at = Instant::now();
+        }
         self.is_offset_due |= !Arc::ptr_eq(&before, self.snapshots.tables());
         self.list_at = Instant::now() + LIST_INTERVAL;
         self.note_position(session);
@@ -232,6 +254,11 @@ impl CaptureTask {
         if Instant::now() >= self.chunk_at && self.read_chunk(session).await? {
             return self.release_chunk(session);
         }
+        // New events of an outbox must not overtake those in its table.
+        if self.is_blocked && self.snapshots.current().is_some_and(|table| table.is_outbox) {
+            tokio::time::sleep_until(self.chunk_at.min(Instant::now() + WAIT)).await;
+            return Ok(());
+        }
 
         self.read_stream(session).await?;
         if self.snapshots.remaining() > 0 && session.has_passed_chunk() {
@@ -245,7 +272,10 @@ impl CaptureTask {
         let Some((table, range)) = self.snapshots.next_read() else { return Ok(false) };
 
         let read = session.read_chunk(&table, &range, self.limits(&settings::CHUNK_ROWS)).await;
-        match read.map_err(|error| error.during(format_args!("the snapshot of {table}")))? {
+        let read = read.map_err(|error| error.during(format_args!("the snapshot of {table}")))?;
+        self.is_blocked = matches!(read, ChunkRead::Blocked(_));
+
+        match read {
             ChunkRead::Rows(chunk) => {
                 let is_ready = range == ChunkRange::Whole || session.has_passed_chunk();
                 self.chunk_source = Some(session.snapshot_source(&table, chunk.time_us));
@@ -254,7 +284,7 @@ impl CaptureTask {
                 self.snapshots.hold(range, chunk);
                 Ok(is_ready)
             }
-            ChunkRead::Later(notice) => {
+            ChunkRead::Later(notice) | ChunkRead::Blocked(notice) => {
                 self.chunk_at =
                     Instant::now() + self.advanced_at.elapsed().clamp(CHUNK_PAUSE_MIN, CHUNK_PAUSE_MAX);
                 self.list_at = self.list_at.min(self.chunk_at);
@@ -351,6 +381,7 @@ impl CaptureTask {
     fn note_position(&mut self, session: &mut dyn Session) {
         self.position = Some(session.offset());
         self.state = session.state();
+        self.floor = session.take_floor().or(self.floor.take());
     }
 
     fn note_delay(&self, events: &[Event]) {
@@ -424,6 +455,11 @@ impl CaptureTask {
     async fn prepare_offset(&mut self) -> Result<()> {
         if self.health.standing.borrow().stored.is_some() {
             self.checkpoints.note_stored_offset().await?;
+        }
+
+        if self.floor.is_some() {
+            self.checkpoints.set_floor(self.floor.clone()).await?;
+            self.floor = None;
         }
 
         let mut offset = self.position.clone().expect("a session has been opened");

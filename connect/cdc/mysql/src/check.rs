@@ -5,7 +5,7 @@ use crate::{
     client::{Connection, quote_name, quote_table, quote_text},
     definitions::lookup,
     failure::{Failure, Result, code},
-    server::{self, Server},
+    server::{self, KEEP_RDS_BINLOG, Retention, Server},
 };
 use klamm_cdc::{
     Config,
@@ -44,11 +44,8 @@ async fn probe_into(config: &Arc<Config>, problems: &mut Vec<Problem>) -> Result
     problems.extend(check_hidden_tables(&server, &mut connection).await?);
     problems.extend(check_coverage(&server, &mut connection).await?);
 
-    if let retention @ 1..86_400 = server::read_retention(&mut connection).await? {
-        let remedy = set_variable(&server, "binlog_expire_logs_seconds", "604800");
-        let message = format!("a stop of {retention} seconds can lose the binlog position. {remedy}");
-        problems.push(Problem::warning(HOST.name, message));
-    }
+    let retention = check_retention(&server, &mut connection).await?;
+    problems.extend(retention.map(|message| Problem::warning(HOST.name, message)));
 
     let zone = Some(server.variable("time_zone")).filter(|zone| *zone != "SYSTEM");
     let zone = zone.unwrap_or(server.variable("system_time_zone"));
@@ -60,6 +57,27 @@ async fn probe_into(config: &Arc<Config>, problems: &mut Vec<Problem>) -> Result
         problems.push(Problem::warning(HOST.name, message));
     }
     Ok(())
+}
+
+async fn check_retention(server: &Server, connection: &mut Connection) -> Result<Option<String>> {
+    const BY_DEFAULT: &str =
+        "Amazon RDS keeps no binlog files by default, so a stop of minutes can lose the position";
+    let short = |seconds| format!("a stop of {seconds} seconds can lose the binlog position");
+
+    Ok(Some(match server::read_retention(server, connection).await? {
+        Retention::Variable { seconds: seconds @ ..86_400 } => {
+            format!("{}. {}", short(seconds), set_variable(server, "binlog_expire_logs_seconds", "604800"))
+        }
+        Retention::Rds { seconds: 0 } => format!("{BY_DEFAULT}. Run: {KEEP_RDS_BINLOG}"),
+        Retention::Rds { seconds: seconds @ ..86_400 } => {
+            format!("{}. Run: {KEEP_RDS_BINLOG}", short(seconds))
+        }
+        Retention::Unknown => {
+            let grant = grant(connection, "SELECT", "mysql.rds_configuration").await?;
+            format!("{BY_DEFAULT}, and the user may not read that setting. Run: {KEEP_RDS_BINLOG} {grant}")
+        }
+        _ => return Ok(None),
+    }))
 }
 
 /// Reports all reasons for which the binlog would lack changes, or could not be read.
@@ -74,10 +92,12 @@ pub async fn check_binlog(server: &Server, connection: &mut Connection) -> Resul
         }
     }
     if server.variable("log_bin") != "ON" {
-        report(
-            "the binlog is off. Add log_bin and server_id to the server's configuration, and restart it"
-                .into(),
-        );
+        let remedy = if server.is_rds() {
+            "Enable automated backups, or on Aurora set binlog_format in the cluster's parameter group"
+        } else {
+            "Add log_bin and server_id to the server's configuration, and restart it"
+        };
+        report(format!("the binlog is off. {remedy}"));
         return Ok(problems);
     }
 
@@ -167,14 +187,14 @@ async fn check_tables(server: &Server, connection: &mut Connection) -> Result<Ve
 }
 
 async fn check_coverage(server: &Server, connection: &mut Connection) -> Result<Vec<Problem>> {
-    const QUERY: &str = "SELECT table_schema, table_name, column_name FROM information_schema.columns \
+    const QUERY: &str = "SELECT table_schema, table_name, column_name, column_key FROM information_schema.columns \
                          WHERE table_schema NOT IN ('information_schema', 'performance_schema', 'mysql', 'sys')";
 
     let mut inventory = Inventory::new();
-    let mut captured = Vec::new();
+    let mut keys = Inventory::new();
     for name in server.list_tables(connection).await? {
         inventory.insert(server::shared_name(&name), Vec::new());
-        captured.extend(server.captures(&name)?.then(|| server::shared_name(&name)));
+        keys.extend(server.captures(&name)?.then(|| (server::shared_name(&name), Vec::new())));
     }
 
     for row in connection.query(QUERY).await? {
@@ -182,10 +202,16 @@ async fn check_coverage(server: &Server, connection: &mut Connection) -> Result<
         if let Some(columns) = inventory.get_mut(&server::shared_name(&name)) {
             columns.push(row.text(2)?);
         }
+        if let Some(key) = keys.get_mut(&server::shared_name(&name))
+            && row.text(3)? == "PRI"
+        {
+            key.push(row.text(2)?);
+        }
     }
 
     let mut problems = coverage::check_patterns(&server.config, &inventory)?;
-    problems.extend(coverage::check_topics(&server.config, captured).err());
+    problems.extend(coverage::check_hidden(&server.config, &inventory, &keys)?);
+    problems.extend(coverage::check_topics(&server.config, keys.into_keys()).err());
     Ok(problems)
 }
 
@@ -252,7 +278,9 @@ pub async fn grant(connection: &mut Connection, privileges: &str, object: &str) 
 }
 
 fn set_variable(server: &Server, name: &str, value: &str) -> String {
-    if server.is_mariadb() || server.dialect.version < 80000 {
+    if server.is_rds() {
+        format!("Set {name} to {value} in the parameter group.")
+    } else if server.is_mariadb() || server.dialect.version < 80000 {
         format!("Change {name} in the server's configuration, and run: SET GLOBAL {name} = {value};")
     } else {
         format!("Run: SET PERSIST {name} = {value};")

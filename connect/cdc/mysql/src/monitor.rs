@@ -8,7 +8,7 @@ use crate::{
     client::{Connection, quote_name},
     failure::{Result, code},
     offset::Offset,
-    server::{self, Server},
+    server::{self, KEEP_RDS_BINLOG, Retention, Server},
 };
 use klamm_cdc::{Config, LogHealth, Monitor, TableName};
 use klamm_connect_api::{self as api, Notice, Position, async_trait};
@@ -82,13 +82,18 @@ async fn foresee_purge(
     files: &[Coordinates],
 ) -> Result<Option<Notice>> {
     let Some(next) = files.iter().find(|end| end.file != at.file) else { return Ok(None) };
-    let retention = server::read_retention(connection).await?;
-    if retention == 0 {
-        return Ok(None);
-    }
+    let (retention, is_rds) = match server::read_retention(server, connection).await? {
+        Retention::Variable { seconds } => (seconds, false),
+        // Without a retention, the file goes within minutes.
+        Retention::Rds { seconds } => (seconds.max(300), true),
+        Retention::Unlimited | Retention::Unknown => return Ok(None),
+    };
 
     let closed = Reader::scan(server, Origin::At(&Coordinates::start_of(&next.file))).await?.file_created;
     let age = (server::read_clock(connection).await? as u64 / 1_000_000).saturating_sub(closed.into());
+
+    let variable = format!("SET GLOBAL binlog_expire_logs_seconds = {};", age * 4);
+    let sql = if is_rds { KEEP_RDS_BINLOG } else { variable.as_str() };
 
     Ok((age > retention / 2).then(|| Notice {
         problem: format!(
@@ -96,9 +101,6 @@ async fn foresee_purge(
             at.file,
             retention.saturating_sub(age) / 60
         ),
-        remedy: format!(
-            "Keep the binlog longer until the connector has caught up: SET GLOBAL binlog_expire_logs_seconds = {};",
-            age * 4
-        ),
+        remedy: format!("Keep the binlog longer until the connector has caught up: {sql}"),
     }))
 }

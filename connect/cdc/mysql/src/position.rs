@@ -12,6 +12,7 @@ use crate::{
     offset::{Offset, RowMark, WITNESS_FIELD, Witness},
     server::{self, Server},
 };
+use klamm_connect_api::Position;
 use std::sync::Arc;
 
 pub struct StreamPosition {
@@ -64,6 +65,25 @@ impl StreamPosition {
             Self { offset, passed, transactions: 0, server: server.clone(), first_head: head, future_gtids },
             reader,
         ))
+    }
+
+    /// For an offset without definitions. They would begin anew with the former columns, which sinks would take for
+    /// the newest. `floor` is the offset behind the last change of columns that the connector has passed.
+    pub fn refuse_rewind(&self, floor: &Position) -> Result<()> {
+        let earliest = Offset::parse(floor)?;
+        let is_rewound = match (&self.offset.gtids, &earliest.gtids) {
+            (Some(own), Some(needed)) => !own.includes(needed),
+            _ => !earliest.is_of_another_server(&self.server.identity) && self.offset.at < earliest.at,
+        };
+        if !is_rewound {
+            return Ok(());
+        }
+
+        Err(Failure::Refused(format!(
+            "the offset was rewound to before a change of columns, so copies would get null in the newer columns. \
+             Alter it to {} or later. To send all rows again, run `klamm connect resync` then",
+            serde_json::Value::from(floor.clone())
+        )))
     }
 
     /// Another server can divide the same transaction into other events, so there it is repeated whole.

@@ -11,6 +11,8 @@ use klamm_cdc::Config;
 use klamm_cdc_mysql_schema::{self as schema, Flavor, TableName};
 use std::{collections::HashMap, sync::Arc};
 
+/// A week is the most that RDS for MySQL allows.
+pub const KEEP_RDS_BINLOG: &str = "CALL mysql.rds_set_configuration('binlog retention hours', 168);";
 const SYSTEM_DATABASES: [&str; 4] = ["mysql", "sys", "performance_schema", "information_schema"];
 
 pub struct Server {
@@ -71,6 +73,11 @@ impl Server {
 
     pub fn is_mariadb(&self) -> bool {
         self.dialect.flavor == Flavor::MariaDb
+    }
+
+    /// Amazon RDS or Aurora, whose users can set no global variable.
+    pub fn is_rds(&self) -> bool {
+        self.variable("basedir").contains("/rdsdbbin/")
     }
 
     pub fn logs_cascades(&self) -> bool {
@@ -146,15 +153,36 @@ pub async fn is_replica(connection: &mut Connection) -> Result<Option<bool>> {
     Ok(None)
 }
 
-/// For how many seconds the server keeps a binlog file after closing it. 0 is for ever.
-pub async fn read_retention(connection: &mut Connection) -> Result<u64> {
-    let variables = connection.query_pairs("SHOW GLOBAL VARIABLES LIKE '%expire_logs%'").await?;
-    if variables.get("binlog_expire_logs_auto_purge").is_some_and(|value| value == "OFF") {
-        return Ok(0);
+/// The time for which the server keeps a binlog file after closing it.
+pub enum Retention {
+    Unlimited,
+    Variable {
+        seconds: u64,
+    },
+    /// Amazon RDS ignores the variables, and by default purges a file within minutes.
+    Rds {
+        seconds: u64,
+    },
+    /// The user may not read RDS's setting.
+    Unknown,
+}
+
+pub async fn read_retention(server: &Server, connection: &mut Connection) -> Result<Retention> {
+    const OF_RDS: &str =
+        "SELECT coalesce(max(value), 0) FROM mysql.rds_configuration WHERE name = 'binlog retention hours'";
+
+    match connection.query_one(OF_RDS).await {
+        Err(Failure::Server { .. }) if server.is_rds() => return Ok(Retention::Unknown),
+        Err(Failure::Server { .. }) => {}
+        hours => return Ok(Retention::Rds { seconds: hours?.number(0)?.saturating_mul(3600) }),
     }
 
+    let variables = connection.query_pairs("SHOW GLOBAL VARIABLES LIKE '%expire_logs%'").await?;
     let number = |name: &str| variables.get(name).and_then(|value| value.parse::<u64>().ok()).unwrap_or(0);
-    Ok(number("binlog_expire_logs_seconds").max(number("expire_logs_days") * 86_400))
+    let seconds = number("binlog_expire_logs_seconds").max(number("expire_logs_days") * 86_400);
+
+    let purges = variables.get("binlog_expire_logs_auto_purge").is_none_or(|value| value != "OFF");
+    Ok(if purges && seconds > 0 { Retention::Variable { seconds } } else { Retention::Unlimited })
 }
 
 /// The server's time, in microseconds since 1970.

@@ -62,6 +62,10 @@ impl Session for BinlogSession {
         Some(self.stream.definitions.encode())
     }
 
+    fn take_floor(&mut self) -> Option<Position> {
+        self.stream.floor.take()
+    }
+
     async fn tables(&mut self) -> api::Result<Vec<ListedTable>> {
         let Stream { definitions, connection, position, .. } = &mut self.stream;
 

@@ -85,10 +85,12 @@ impl Snapshots {
     ) -> Result<ChunkRead> {
         let Some(visible) = open_view(stream).await? else {
             let problem = format!("the snapshot of table {name} waits for a logged commit to become visible");
-            return Ok(later(
-                problem,
-                "Look for commits that wait for a semisynchronous replica: SHOW PROCESSLIST;",
-            ));
+            let remedy = "Look for commits that wait for a semisynchronous replica: SHOW PROCESSLIST;";
+
+            // Behind the session's start, the proof can need the stream.
+            let position = &stream.position;
+            let is_behind = position.passed < position.first_head || position.offset.delivered.is_some();
+            return Ok(if is_behind { later(problem, remedy) } else { blocked(problem, remedy) });
         };
 
         // The metadata lock comes before the high mark, so that all DDL which the query sees lies before that.
@@ -107,7 +109,13 @@ impl Snapshots {
             }
             ChunkRange::Whole => {
                 let time_us = server::read_clock(&mut stream.connection).await?;
-                stream.connection.start_query(&select_all(name, &layout)).await?;
+                // InnoDB keeps no order of the inserts, so the key is all that orders an outbox.
+                let columns = &layout.definition.columns;
+                let key =
+                    Vec::from_iter(layout.table.key.iter().map(|index| quote_name(&columns[*index].name)));
+                let order =
+                    if key.is_empty() { String::new() } else { format!(" ORDER BY {}", key.join(", ")) };
+                stream.connection.start_query(&(select_all(name, &layout) + &order)).await?;
 
                 let select = Select { layout, row_limit: None, order: String::new(), time_us };
                 let chunk = self.fetch(&mut stream.connection, name, select, limits).await?;
@@ -231,11 +239,11 @@ async fn explain(
 ) -> Result<ChunkRead> {
     if failure.has_code(&[code::LOCK_TIMEOUT]) {
         let problem = format!("the snapshot of table {name} waits for a metadata lock");
-        return Ok(later(problem, "Look for DDL or LOCK TABLES on the table: SHOW PROCESSLIST;"));
+        return Ok(blocked(problem, "Look for DDL or LOCK TABLES on the table: SHOW PROCESSLIST;"));
     }
     if failure.has_code(code::DENIED) {
         let grant = check::grant(&mut stream.connection, "SELECT", &quote_table(name)).await?;
-        return Ok(later(
+        return Ok(blocked(
             format!("the user may not read table {name} for its snapshot"),
             &format!("Run: {grant}"),
         ));
@@ -255,6 +263,10 @@ fn wait_for_ddl(name: &TableName) -> ChunkRead {
 
 fn later(problem: String, remedy: &str) -> ChunkRead {
     ChunkRead::Later(Notice { problem, remedy: remedy.to_owned() })
+}
+
+fn blocked(problem: String, remedy: &str) -> ChunkRead {
+    ChunkRead::Blocked(Notice { problem, remedy: remedy.to_owned() })
 }
 
 fn select_all(name: &TableName, layout: &Layout) -> String {

@@ -18,7 +18,7 @@ use crate::{
 use bytes::Bytes;
 use klamm_cdc::{Change, Event, Limits, Operation, Resume};
 use klamm_cdc_mysql_schema::{self as schema, ChangeKind, Flavor, TableMap, TableName};
-use klamm_connect_api::Remarks;
+use klamm_connect_api::{Position, Remarks};
 use std::{collections::HashMap, sync::Arc, time::Duration};
 
 /// The server gives a table a new id whenever it opens it anew.
@@ -41,6 +41,8 @@ pub struct Stream {
     pub views: HashMap<klamm_cdc::TableName, Visible>,
     /// The position is always right behind these, also after a failure.
     pub events: Vec<Event>,
+    /// See [`klamm_cdc::Session::take_floor`].
+    pub floor: Option<Position>,
     piece: Option<Piece>,
     provenance: Provenance,
     /// By table id.
@@ -57,6 +59,9 @@ impl Stream {
     ) -> Result<Self> {
         let stored = resume.map(|resume| Offset::parse(resume.offset)).transpose()?;
         let (position, reader) = StreamPosition::open(&server, &mut connection, stored).await?;
+        if let Some(Resume { state: None, floor: Some(floor), .. }) = resume {
+            position.refuse_rewind(floor)?;
+        }
 
         let mut definitions = Definitions::restore(&server, resume, remarks)?;
         let added = definitions.complete(&mut connection, position.offset.origin()).await?;
@@ -83,6 +88,7 @@ impl Stream {
             provenance: Provenance::default(),
             current: None,
             views: HashMap::new(),
+            floor: None,
             piece: None,
             targets: HashMap::new(),
         })
@@ -157,6 +163,9 @@ impl Stream {
         self.events.extend(self.metadata(transaction, transaction.end_seconds).map(Event::Commit));
         self.position.commit(transaction);
         self.current = None;
+        if std::mem::take(&mut self.definitions.has_altered_columns) {
+            self.floor = Some(self.position.offset.fields());
+        }
 
         for name in self.definitions.settle(&mut self.connection, &transaction.end).await? {
             self.redefine(&name);

@@ -54,6 +54,8 @@ pub struct TableSummary {
     /// The columns whose old values updates and deletes lack.
     pub unlogged_columns: Vec<String>,
     pub has_key: bool,
+    /// The columns of the record key.
+    pub key_columns: Vec<String>,
     /// Two rows can have the same record key, because it is nullable or deferrable.
     pub has_weak_key: bool,
     /// True if it was added to the publication after the transaction that created it.
@@ -173,6 +175,9 @@ pub async fn list_other_tables(
                 AS columns,
             ARRAY(SELECT attname FROM pg_attribute WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped
                 AND attnum <> ALL (k.identity) AND k.identity IS NOT NULL) AS unlogged_columns,
+            ARRAY(SELECT attname FROM pg_attribute WHERE attrelid = c.oid AND attnum = ANY (
+                CASE WHEN k.identity IS NULL OR k.key OPERATOR(pg_catalog.<@) k.identity THEN k.key ELSE k.identity END
+            )) AS key_columns,
             (SELECT xmin <> h.xmin FROM pg_attribute WHERE attrelid = c.oid AND attnum = -1) IS TRUE AS was_attached,
             c.relpersistence = 'p' AS is_logged, c.relfilenode = c.oid AS has_first_file,
             k.identity IS NOT NULL OR c.relreplident = 'f'

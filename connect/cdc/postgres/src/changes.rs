@@ -200,6 +200,9 @@ impl Changes {
 
 /// Returns `None` if the table is not captured.
 fn find_layout(tables: &mut Tables, oid: u32) -> Result<Option<&mut Layout>, Damage> {
+    if tables.inserts.stopped.contains(&oid) {
+        return Ok(None);
+    }
     tables
         .layouts
         .get_mut(&oid)

@@ -5,7 +5,7 @@ use crate::{
     client::{Endpoint, Failure, Purpose, identifier, qualified},
     connect,
     owner::{self, Ownership},
-    publication::{Gap, Plan, Publication, Survey},
+    publication::{Gap, Plan, Publication, Survey, check_outbox},
     server::Context,
     settings::{AUTOCREATE, DATABASE, FAILOVER, PUBLICATION, SLOT, SSL_MODE},
     slot::{self, Slot},
@@ -100,6 +100,10 @@ async fn examine_tables(context: &mut Context, problems: &mut Vec<Problem>) -> R
             .push(Problem::error(USER.name, format!("may not read all rows for the snapshot. Run: {sql}")));
     }
 
+    let keys = captured.iter().map(|table| (table.table_name(), table.key_columns.clone())).collect();
+    problems.extend(coverage::check_hidden(config, &survey.inventory(), &keys)?);
+
+    problems.extend(check_outbox(context, &survey).await.err());
     problems.extend(check_time_zone(context, &captured).await?);
     Ok(())
 }

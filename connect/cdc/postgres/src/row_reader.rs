@@ -49,7 +49,7 @@ impl RowReader for PostgresReader {
         let range = ChunkRange::After(after.map(str::to_owned));
 
         match self.snapshots.read(&mut self.context, &mut self.tables, table, &range, limits).await? {
-            ChunkRead::Later(notice) => {
+            ChunkRead::Later(notice) | ChunkRead::Blocked(notice) => {
                 Err(Error::Retriable(format!("{}. {}", notice.problem, notice.remedy)))
             }
             ChunkRead::Rows(chunk) => {

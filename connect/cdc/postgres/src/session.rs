@@ -10,7 +10,7 @@ use crate::{
     lsn::Lsn,
     offset::Offset,
     owner::{self, Ownership},
-    publication::Publication,
+    publication::{Inserts, Publication},
     records::Provenance,
     server::Context,
     settings::{MISMATCH, SLOT, publication_name},
@@ -75,11 +75,16 @@ pub async fn open(config: &Arc<Config>, resume: Option<Resume<'_>>, remarks: &Re
     if Publication::find(&mut context).await?.is_none() {
         Publication::create(&mut context).await?;
     }
+    let is_new_slot = slot.as_ref().is_none_or(|slot| slot.invalidation().is_some());
+    if is_new_slot {
+        Inserts::prepare(&mut context).await?;
+    }
     slot::prepare(&context, &mut replication, slot.as_ref()).await?;
+    tables.open_inserts(&mut context, is_new_slot || is_other_system).await?;
     context.report("failover", slot::failover_gap(&context));
 
     // Only while the stream holds the slot can nobody else move it.
-    let stream = slot::stream(&context, replication, start).await?;
+    let stream = slot::stream(&context, replication, start, tables.inserts.is_streamed).await?;
     let confirmed = Slot::find(&mut context.connection, &config.settings).await?;
     let confirmed = confirmed.and_then(|slot| slot.confirmed_flush_lsn);
     let confirmed =
@@ -125,6 +130,11 @@ fn trusts_slot(config: &Config) -> bool {
 /// A slot can never deliver a change from a time at which its publication did not exist, as during
 /// `pg_restore --clean`. Without the slot, the next session finds the position lost.
 async fn explain_stream_failure(context: &mut Context, failure: Failure) -> Error {
+    // The next session does without it.
+    if failure.to_string().contains(&Inserts::name(&context.config.settings)) {
+        return Error::Retriable(failure.to_string());
+    }
+
     let names_publication = failure.to_string().contains(&publication_name(&context.config.settings));
     if !names_publication || !["42704", "55000"].contains(&failure.state()) {
         return failure.into();
@@ -275,6 +285,7 @@ impl PostgresSession {
 #[async_trait]
 impl Session for PostgresSession {
     async fn read(&mut self, limits: Limits, wait: Duration) -> Result<Vec<Event>> {
+        self.tables.inserts.check_stream()?;
         let deadline = Instant::now() + wait;
 
         while self.drain(limits).await? == 0 {
@@ -295,6 +306,7 @@ impl Session for PostgresSession {
             }
         }
 
+        self.tables.pass(self.changes.tracker.offset.position);
         let renewed = self.tables.renew_due(self.changes.tracker.offset.position);
         self.changes.events.extend(renewed.into_iter().map(Event::Redefined));
         Ok(std::mem::take(&mut self.changes.events))
@@ -321,6 +333,7 @@ impl Session for PostgresSession {
     }
 
     async fn tables(&mut self) -> Result<Vec<ListedTable>> {
+        self.tables.inserts.check_stream()?;
         self.tables.list(&mut self.context, self.changes.tracker.offset.position).await
     }
 

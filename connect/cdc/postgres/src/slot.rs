@@ -10,6 +10,7 @@ use crate::{
     connect,
     lsn::Lsn,
     offset::{History, Offset},
+    publication::Inserts,
     server::Context,
     settings::{self, FAILOVER, SLOT, STATUS_INTERVAL},
 };
@@ -222,12 +223,20 @@ pub fn failover_gap(context: &Context) -> Option<Notice> {
     Some(Notice { problem: problem.to_owned(), remedy: remedy.to_owned() })
 }
 
-pub async fn stream(context: &Context, replication: Connection, start: Lsn) -> Result<WalStream, Failure> {
+pub async fn stream(
+    context: &Context,
+    replication: Connection,
+    start: Lsn,
+    has_inserts: bool,
+) -> Result<WalStream, Failure> {
     let settings = &context.config.settings;
+    let mut publications = vec![identifier(&settings::publication_name(settings))];
+    publications.extend(has_inserts.then(|| identifier(&Inserts::name(settings))));
+
     let command = format!(
         "START_REPLICATION SLOT {} LOGICAL {start} (proto_version '1', publication_names {}{})",
         identifier(settings.text(&SLOT)),
-        literal(&identifier(&settings::publication_name(settings))),
+        literal(&publications.join(",")),
         if context.server.version >= 14 { ", messages 'true'" } else { "" },
     );
 

@@ -147,7 +147,7 @@ impl Snapshots {
 
         context.connection.patience = ANSWER_TIMEOUT;
         context.connection.query("ROLLBACK").await?;
-        Ok(ChunkRead::Later(notice))
+        Ok(ChunkRead::Blocked(notice))
     }
 
     /// The transaction proves that the table has the name before the mark, and that the user may lock it for reading.
@@ -231,7 +231,9 @@ impl Snapshots {
         let select = format!("SELECT {} FROM {} WHERE ({filter})", cells.join(", "), source(table));
 
         if *range == ChunkRange::Whole {
-            context.connection.send(&select).await?;
+            let is_outbox = context.config.is_routed(&name).map_err(Error::from)?;
+            let order = if is_outbox { insertion_order(context, table).await? } else { String::new() };
+            context.connection.send(&(select + &order)).await?;
             return Ok(Query { layout, limit: usize::MAX, order: String::new() });
         }
 
@@ -390,6 +392,24 @@ impl KeyOrder {
 /// A table that inherits from another is captured under its own name.
 fn source(table: &TableSummary) -> String {
     format!("{}{}", if table.is_partitioned { "" } else { "ONLY " }, qualified(&table.table_name()))
+}
+
+/// A column with a sequence has recorded the order. Without one, rows lie in the order of their inserts, until the
+/// table reuses the space of old ones. Then only the ids of their transactions tell.
+async fn insertion_order(context: &mut Context, table: &TableSummary) -> Result<String, Failure> {
+    let sql = format!(
+        "SELECT ' ORDER BY ' || coalesce(
+            (SELECT quote_ident(attname)
+             FROM pg_depend JOIN pg_class s ON s.oid = objid AND s.relkind = 'S'
+                JOIN pg_attribute ON attrelid = refobjid AND attnum = refobjsubid
+             WHERE classid = 'pg_class'::regclass AND refclassid = classid AND refobjid = {0} ORDER BY attnum LIMIT 1
+            ) || ', ',
+            CASE WHEN {1} OR pg_stat_get_tuples_deleted({0}) + pg_stat_get_tuples_updated({0}) > 0
+                THEN 'age(xmin) DESC, cmin::text::int8, ' END,
+            '') || 'ctid'",
+        table.oid, table.is_partitioned
+    );
+    context.connection.query_one(&sql).await?.get(0)
 }
 
 async fn find_writers(context: &mut Context, table: &TableSummary) -> Result<Vec<u32>, Failure> {

@@ -10,7 +10,7 @@ use crate::{
     holders::Holders,
     layout::{self, Layout},
     lsn::Lsn,
-    publication::{NewTables, Survey},
+    publication::{Inserts, NewTables, StoredInserts, Survey},
     server::Context,
     visibility::View,
 };
@@ -31,6 +31,7 @@ pub struct Tables {
     pub listed: HashMap<TableName, (TableSummary, String)>,
     /// The transactions of the stream that no query has seen yet.
     pub unseen: Vec<u32>,
+    pub inserts: Inserts,
     /// All tables that existed at the session's first listing.
     preexisting: Option<HashSet<u32>>,
     /// Dropped tables, each with an LSN from which on the stream has none of its rows.
@@ -75,6 +76,10 @@ struct Remembered {
     lacks_key: bool,
 }
 
+/// The parts of the state. Earlier versions have not stored the last.
+#[derive(Default, Deserialize)]
+struct State(BTreeMap<u32, Remembered>, Holders, NewTables, #[serde(default)] StoredInserts);
+
 impl Remembered {
     /// Makes a new snapshot due.
     fn renew(&mut self, cause: impl Into<String>) {
@@ -85,16 +90,47 @@ impl Remembered {
 
 impl Tables {
     pub fn new(state: Option<&str>) -> Result<Self> {
-        let (remembered, holders, new_tables) = serde_json::from_str(state.unwrap_or("[{}, {}, {}]"))
+        let State(remembered, holders, new_tables, stored) = state
+            .map_or_else(|| Ok(State::default()), serde_json::from_str)
             .map_err(|error| Error::Fatal(format!("cannot read the tables of the stored offset: {error}")))?;
 
-        Ok(Self { remembered, holders, new_tables, ..Self::default() })
+        Ok(Self { remembered, holders, new_tables, inserts: Inserts::new(stored), ..Self::default() })
     }
 
     pub fn state(&mut self) -> Arc<str> {
-        let state = (&self.remembered, &self.holders, &self.new_tables);
-        let encode = || serde_json::to_string(&state).expect("numbers are valid keys").into();
-        self.encoded.get_or_insert_with(encode).clone()
+        let Self { remembered, holders, new_tables, inserts, encoded, .. } = self;
+        let encode = || {
+            let text = if inserts.stored == StoredInserts::default() {
+                serde_json::to_string(&(&*remembered, &*holders, &*new_tables))
+            } else {
+                serde_json::to_string(&(&*remembered, &*holders, &*new_tables, &inserts.stored))
+            };
+            text.expect("numbers are valid keys").into()
+        };
+        encoded.get_or_insert_with(encode).clone()
+    }
+
+    /// See [`Inserts::open`].
+    pub async fn open_inserts(&mut self, context: &mut Context, is_new_slot: bool) -> Result<()> {
+        let before = self.inserts.stored.clone();
+        self.inserts.open(context, is_new_slot).await?;
+        if self.inserts.stored != before {
+            self.change_publications();
+        }
+        Ok(())
+    }
+
+    /// Takes the position of the stream.
+    pub fn pass(&mut self, position: Lsn) {
+        if self.inserts.pass(position) {
+            self.change_publications();
+        }
+    }
+
+    /// A table that is newer than the last listing may still be older than the stream's publications.
+    fn change_publications(&mut self) {
+        self.new_tables = NewTables::default();
+        self.encoded = None;
     }
 
     /// False for a database that was created anew or restored from a dump, whose tables have other OIDs.
@@ -133,7 +169,7 @@ impl Tables {
     pub async fn list(&mut self, context: &mut Context, position: Lsn) -> Result<Vec<ListedTable>> {
         self.take_view(context).await?;
         let is_catalog_current = self.unseen.is_empty();
-        let mut survey = self.survey(context).await?;
+        let (mut survey, born_published) = self.survey(context).await?;
         let mut plan = std::mem::take(&mut survey.plan);
         let Survey { publication, tables, .. } = &survey;
 
@@ -185,8 +221,9 @@ impl Tables {
             let is_new = self.preexisting.as_ref().is_some_and(|oids| !oids.contains(&table.oid));
             let was_published =
                 publication.has_all_tables && !publication.is_via_root && table.has_first_file;
-            let is_streamed_whole =
-                is_new && was_published && generation == 0 && self.holds(&name, table.oid);
+            let is_streamed_whole = ((is_new && was_published) || born_published.contains(&table.oid))
+                && generation == 0
+                && self.holds(&name, table.oid);
 
             self.listed.insert(name, (table.clone(), identity.clone()));
             listing.push(ListedTable {
@@ -202,8 +239,22 @@ impl Tables {
         Ok(listing)
     }
 
-    async fn survey(&mut self, context: &mut Context) -> Result<Survey> {
-        let survey = Survey::reconcile(context).await?;
+    /// Also returns the new outboxes, if the stream has had all their inserts.
+    async fn survey(&mut self, context: &mut Context) -> Result<(Survey, BTreeSet<u32>)> {
+        let mut survey = Survey::reconcile(context).await?;
+        let Self { inserts, remembered, holders, .. } = &mut *self;
+        let is_fresh = |table: &TableSummary| {
+            remembered.get(&table.oid).is_none_or(|known| known.membership.is_none())
+                && holders.get(&table.table_name()).is_none_or(|holder| holder.oid == table.oid)
+        };
+
+        let before = inserts.stored.clone();
+        inserts.review(context, &mut survey, is_fresh).await?;
+        if self.inserts.stored != before {
+            self.encoded = None;
+        }
+
+        survey.report(context);
         survey.check_partitions(&context.config)?;
         self.coverage.report(&context.config, &context.remarks, survey.inventory())?;
 
@@ -212,11 +263,20 @@ impl Tables {
             self.observe_ancestors(table.oid, &table.ancestors);
         }
 
-        let streaming = self.layouts.keys().copied().collect();
+        let mut born_published = BTreeSet::new();
+        for table in survey.senders().filter(|table| self.inserts.has_all_tables && table.has_first_file) {
+            if self.new_tables.is_new(table.oid) && context.config.is_routed(&table.table_name())? {
+                born_published.insert(table.oid);
+            }
+        }
+
+        // The inserts of other tables do not show that their updates were published.
+        let streaming = self.layouts.keys().filter(|_| !self.inserts.has_all_tables);
+        let streaming = streaming.chain(&born_published).copied().collect();
         if self.new_tables.review(context, &survey, &streaming).await? {
             self.encoded = None;
         }
-        Ok(survey)
+        Ok((survey, born_published))
     }
 
     /// Returns the listed tables whose resync can begin at this position of the stream.

@@ -10,11 +10,16 @@
 //! So no snapshot row is older or newer than the changes around it. A row that appears behind the cursor arrives whole
 //! through the stream, unless a key change leaves out its TOAST value. Such a row is read by its new key.
 //!
-//! A table without a key is read by one query while the stream waits.
+//! A table without a key is read by one query while the stream waits. So is an outbox, whose events have an order, and
+//! it comes before all other tables.
 
+mod outbox;
 mod window;
 
-use crate::{Change, Chunk, ChunkRange, Cursor, KeyMove, ListedTable, Row, Table, TableName, bugs::Bug};
+use crate::{
+    Change, Chunk, ChunkRange, Cursor, KeyMove, ListedTable, Operation, Row, Table, TableName, bugs::Bug,
+};
+use outbox::SentEvents;
 use serde::{Deserialize, Serialize};
 use std::{
     collections::{BTreeSet, HashMap, HashSet},
@@ -30,6 +35,9 @@ pub struct KnownTable {
     pub name: TableName,
     pub identity: String,
     has_key: bool,
+    /// Its snapshot is due, and is that of an outbox.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_outbox: bool,
     /// The id of its current or last snapshot, if that is a resync.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub resync: Option<String>,
@@ -48,12 +56,20 @@ pub struct KnownTable {
     pub was_archived: bool,
 }
 
+impl KnownTable {
+    fn has_chunks(&self) -> bool {
+        self.has_key && !self.is_outbox
+    }
+}
+
 /// What a listed table gets.
 #[derive(PartialEq, Eq)]
 pub enum Demand {
     Nothing,
     /// One for each identity.
     Snapshot,
+    /// The same, in the order of the inserts.
+    Outbox,
     /// A snapshot from the start, with this id.
     Resync(String),
 }
@@ -78,6 +94,9 @@ pub struct Snapshots {
     untouched: HashSet<TableName>,
     /// Those of them whose query has begun. Changes that it saw are left out, because they would repeat rows.
     exact: HashSet<TableName>,
+    /// Tables without a key whose inserts are left to a query that has not begun.
+    deferred: HashSet<TableName>,
+    outboxes: HashMap<TableName, SentEvents>,
     has_streamed: bool,
     is_query_open: bool,
     has_sent_rows: bool,
@@ -187,10 +206,13 @@ impl Snapshots {
     }
 
     pub fn describe(&self) -> String {
-        let Some(KnownTable { name, has_key, .. }) = self.current() else { return "complete".to_owned() };
+        let Some(table @ KnownTable { name, .. }) = self.current() else { return "complete".to_owned() };
         let Scan { done, rows, .. } = self.scan;
-        let limit =
-            if *has_key { "" } else { ", which has no key: streaming waits, and a restart repeats it" };
+        let limit = if table.has_chunks() {
+            ""
+        } else {
+            ", which one query reads: streaming waits, and a restart repeats it"
+        };
 
         format!("{done} of {} tables are complete, and {rows} rows of {name}{limit}", self.tables.len())
     }
@@ -201,8 +223,18 @@ impl Snapshots {
         listed.sort_by(|(one, _), (other, _)| (one.has_key, &one.name).cmp(&(other.has_key, &other.name)));
 
         let mut ranked = Vec::new();
+        self.deferred.clear();
         for (
-            ListedTable { name, identity, has_key, is_streamed_whole, foreign_keys, successor, .. },
+            ListedTable {
+                name,
+                identity,
+                has_key,
+                is_streamed_whole,
+                foreign_keys,
+                successor,
+                is_insert_only,
+                ..
+            },
             demand,
         ) in listed
         {
@@ -211,6 +243,11 @@ impl Snapshots {
             let same = place.filter(|place| self.tables[*place].identity == identity && !is_resync);
             let is_due = same.map_or(is_resync || !is_streamed_whole, |place| place >= self.scan.done);
             let is_pending = is_due && demand != Demand::Nothing;
+
+            // An earlier version has planned it by its key. To change that in the middle of a table would repeat rows.
+            let has_cursor =
+                same.is_some_and(|place| !self.tables[place].is_outbox) && self.scan.cursor.is_some();
+            let is_outbox = is_pending && demand == Demand::Outbox && !has_cursor;
 
             let is_stale = match same.map(|place| &self.tables[place]) {
                 Some(known) => known.is_stale || known.foreign_keys != foreign_keys,
@@ -226,15 +263,20 @@ impl Snapshots {
                 _ => same.and_then(|place| self.tables[place].resync.clone()),
             };
 
-            if is_pending && !has_key && place.is_none() && !self.has_streamed {
-                self.untouched.insert(name.clone());
+            if is_pending && !has_key && !is_outbox {
+                if is_insert_only {
+                    self.deferred.insert(name.clone());
+                } else if place.is_none() && !self.has_streamed {
+                    self.untouched.insert(name.clone());
+                }
             }
             ranked.push((
-                (is_pending, same.unwrap_or(usize::MAX)),
+                (is_pending, !is_outbox, same.unwrap_or(usize::MAX)),
                 KnownTable {
                     name,
                     identity,
                     has_key,
+                    is_outbox,
                     resync,
                     is_stale,
                     foreign_keys,
@@ -246,7 +288,7 @@ impl Snapshots {
         }
         ranked.sort_by_key(|(rank, _)| *rank);
 
-        let done = ranked.partition_point(|((is_pending, _), _)| !is_pending);
+        let done = ranked.partition_point(|((is_pending, ..), _)| !is_pending);
         let tables: Arc<[_]> = ranked.into_iter().map(|(_, table)| table).collect();
         if tables.get(done) != self.current() {
             self.begin_table(done);
@@ -266,13 +308,14 @@ impl Snapshots {
         self.has_streamed = true;
         self.untouched.clear();
         self.exact.clear();
+        self.outboxes.clear();
     }
 
     /// Returns the query to run now.
     pub fn next_read(&self) -> Option<(TableName, ChunkRange)> {
         let table = self.current().filter(|_| self.window.is_none())?;
         let range = match self.scan.moved.first() {
-            _ if !table.has_key => ChunkRange::Whole,
+            _ if !table.has_chunks() => ChunkRange::Whole,
             Some(key) if self.scan.is_at_end || self.moved_bytes() > MOVED_BYTES_MAX / 2 => {
                 ChunkRange::At(key.clone())
             }
@@ -285,7 +328,11 @@ impl Snapshots {
     /// Takes the answer to [`Snapshots::next_read`].
     pub fn hold(&mut self, range: ChunkRange, chunk: Chunk) {
         if range == ChunkRange::Whole {
-            self.exact.extend(self.untouched.take(&chunk.table.name));
+            let name = &chunk.table.name;
+            if self.current().is_some_and(|table| table.is_outbox) {
+                self.outboxes.entry(name.clone()).or_default().add(&chunk.table, &chunk.rows);
+            }
+            self.exact.extend(self.untouched.take(name).or(self.deferred.take(name)));
             self.is_query_open = !chunk.is_last;
         }
 
@@ -301,7 +348,7 @@ impl Snapshots {
             self.untouched.remove(name);
         }
 
-        if self.current().is_some_and(|table| table.name == *name && table.has_key) {
+        if self.current().is_some_and(|table| table.name == *name && table.has_chunks()) {
             if let Some(window) = &mut self.window {
                 window.apply(change);
             }
@@ -309,7 +356,11 @@ impl Snapshots {
                 self.follow(key_move);
             }
         }
-        !(change.was_read && self.exact.contains(name))
+
+        let is_deferred =
+            matches!(change.operation, Operation::Insert { .. }) && self.deferred.contains(name);
+        let is_sent = self.outboxes.get_mut(name).is_some_and(|sent| sent.has(change));
+        !(is_deferred || is_sent || (change.was_read && self.exact.contains(name)))
     }
 
     /// The name may now belong to other rows, as after a swap of two tables, so the held ones prove nothing.
@@ -391,6 +442,6 @@ impl Snapshots {
         };
 
         let has_work = !self.scan.is_at_end || !self.scan.moved.is_empty();
-        has_work && if table.has_key { !self.is_query_open } else { self.scan.moved.is_empty() }
+        has_work && if table.has_chunks() { !self.is_query_open } else { self.scan.moved.is_empty() }
     }
 }

@@ -43,6 +43,8 @@ pub struct Definitions {
     /// Tables that only the server lists, each with the end of the binlog when it first did.
     sighted: BTreeMap<TableName, Coordinates>,
     has_replayed_history: bool,
+    /// A statement has changed the columns of a captured table. The stream resets it.
+    pub has_altered_columns: bool,
     coverage: Coverage,
     /// The tables whose foreign keys this session knows, and those keys by their parents.
     reviewed: BTreeSet<TableName>,
@@ -72,6 +74,7 @@ impl Definitions {
             layouts: BTreeMap::new(),
             sighted: BTreeMap::new(),
             has_replayed_history: false,
+            has_altered_columns: false,
             coverage: Coverage::default(),
             reviewed: BTreeSet::new(),
             children: BTreeMap::new(),
@@ -298,6 +301,11 @@ impl Definitions {
                 self.note_columns(name, Some(old), &altered)?;
             }
             self.describe(name)?;
+            self.has_altered_columns |= before
+                .table(name)
+                .ok()
+                .zip(self.table(name))
+                .is_some_and(|(old, new)| old.columns != new.columns);
 
             if self.table(name).is_some() {
                 self.doubts.remove(name);

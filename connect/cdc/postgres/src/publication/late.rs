@@ -23,6 +23,10 @@ pub struct NewTables {
 }
 
 impl NewTables {
+    pub fn is_new(&self, oid: u32) -> bool {
+        self.settled.as_ref().is_some_and(|settled| !settled.contains(&oid))
+    }
+
     /// Returns true if the stored part has changed.
     pub async fn review(
         &mut self,
@@ -30,13 +34,12 @@ impl NewTables {
         Survey { tables, plan, .. }: &Survey,
         streaming: &BTreeSet<u32>,
     ) -> Result<bool> {
-        let is_new = |oid: &u32| self.settled.as_ref().is_some_and(|settled| !settled.contains(oid));
         let mut watched: BTreeSet<_> =
-            plan.gaps.iter().map(|(_, index)| tables[*index].oid).filter(is_new).collect();
+            plan.gaps.iter().map(|(_, index)| tables[*index].oid).filter(|oid| self.is_new(*oid)).collect();
 
         for table in plan.streamed.iter().map(|(index, _)| &tables[*index]) {
             watched.remove(&table.oid);
-            if !is_new(&table.oid) || !table.was_published_later || streaming.contains(&table.oid) {
+            if !self.is_new(table.oid) || !table.was_published_later || streaming.contains(&table.oid) {
                 continue;
             }
 
@@ -59,8 +62,10 @@ impl NewTables {
             if !context.connection.query(&sql).await?.is_empty() {
                 context.remarks.record_incident(
                     &format!("published {name}"),
-                    format!("the new table {name} may have changed before it was published, which sends no events"),
-                    "A snapshot has only its current rows. If consumers need every change, as from an outbox, run \
+                    format!(
+                        "the new table {name} may have changed before it was published, which sends no events"
+                    ),
+                    "A snapshot has only its current rows. If consumers need every change, run \
                      ALTER PUBLICATION ... ADD TABLE in the transaction that creates a table.",
                 );
             } else if self.listed_at.entry(table.oid).or_insert_with(Instant::now).elapsed() < COUNTER_DELAY {

@@ -2,10 +2,13 @@
 //!
 //! The connector changes a publication only if its comment names the connector's slot. It publishes no table without a
 //! replica identity, because the server would then refuse the application's updates and deletes.
+//! [`Inserts`] has those.
 
+mod inserts;
 mod late;
 mod plan;
 
+pub use inserts::{Inserts, StoredInserts, check_outbox};
 pub use late::NewTables;
 pub use plan::{Gap, Plan};
 
@@ -85,6 +88,12 @@ impl Publication {
         }
     }
 
+    fn options(&self, context: &Context) -> String {
+        let generated =
+            if context.server.version >= 18 { ", publish_generated_columns = stored" } else { "" };
+        format!("publish_via_partition_root = {}{generated}", self.is_via_root)
+    }
+
     /// Returns the statement that creates it, or else what somebody else must run.
     pub fn creation(&self, context: &Context, tables: &[TableSummary]) -> Result<String, Problem> {
         let Context { server, config, .. } = context;
@@ -97,11 +106,7 @@ impl Publication {
             [_, ..] if self.is_managed => format!(" FOR TABLE {}", table_list(&wanted)),
             _ => String::new(),
         };
-        let sql = format!(
-            "CREATE PUBLICATION {name}{target} WITH (publish_via_partition_root = {}{});",
-            self.is_via_root,
-            if server.version >= 18 { ", publish_generated_columns = stored" } else { "" },
-        );
+        let sql = format!("CREATE PUBLICATION {name}{target} WITH ({});", self.options(context));
 
         let obstacle = if config.settings.choice(&AUTOCREATE) == "disabled" {
             format!("{} is disabled", AUTOCREATE.name)
@@ -181,7 +186,7 @@ impl Survey {
         Ok(Self { publication, tables, plan })
     }
 
-    /// Brings a managed publication up to date, and reports the captured tables that the stream lacks.
+    /// Brings a managed publication up to date.
     pub async fn reconcile(context: &mut Context) -> Result<Self> {
         let mut survey = Self::take(context).await?;
         if !survey.plan.additions.is_empty() || !survey.plan.removals.is_empty() {
@@ -191,27 +196,33 @@ impl Survey {
 
         let Plan { gaps, additions, .. } = &mut survey.plan;
         gaps.extend(additions.iter().map(|index| (Gap::Unpublished, *index)));
+        Ok(survey)
+    }
 
-        let notices = Gap::ALL.map(|gap| (format!("{gap:?}"), survey.notice(gap)));
-        let mismatch = ("publication".to_owned(), survey.publication.mismatch(&context.config.settings));
-        for (subject, notice) in notices.into_iter().chain([mismatch]) {
+    /// Reports the captured tables that the stream lacks. One that soon gets its inserts published needs nobody.
+    pub fn report(&self, context: &Context) {
+        let gaps = Gap::ALL.into_iter().filter(|gap| *gap != Gap::InsertsOnly);
+        let notices = gaps.map(|gap| (format!("{gap:?}"), self.notice(gap)));
+        let mismatch = ("publication".to_owned(), self.publication.mismatch(&context.config.settings));
+        for (subject, notice) in notices.chain([mismatch]) {
             context.report(&subject, notice);
         }
 
-        let scope = match survey.publication {
+        let scope = match self.publication {
             Publication { has_all_tables: true, .. } => "for all tables",
             Publication { is_managed: true, .. } => "for the captured tables",
             _ => "not managed by this connector",
         };
-        context.remarks.state_fact("publication", format!("{}, {scope}", survey.publication.name));
-        Ok(survey)
+        context.remarks.state_fact("publication", format!("{}, {scope}", self.publication.name));
     }
 
     async fn apply(&self, context: &mut Context) -> Result<()> {
         for table in self.plan.removals.iter().map(|index| &self.tables[*index]) {
             let name = table.table_name();
 
-            if self.alter(context, "DROP", table).await? && is_captured(&context.config, &name)? {
+            if alter(context, &self.publication.name, "DROP", table).await?
+                && is_captured(&context.config, &name)?
+            {
                 context.remarks.record_drift(
                     &name.to_string(),
                     "unpublished",
@@ -222,36 +233,16 @@ impl Survey {
         }
 
         for table in self.plan.additions.iter().map(|index| &self.tables[*index]) {
-            self.alter(context, "ADD", table).await?;
+            alter(context, &self.publication.name, "ADD", table).await?;
         }
         Ok(())
     }
 
-    /// Returns false if the table is locked, gone or another's. The next survey reports that, or tries again.
-    async fn alter(&self, context: &mut Context, verb: &str, table: &TableSummary) -> Result<bool, Failure> {
-        let is_addition = verb == "ADD";
-        if is_addition && !table.is_owned {
-            return Ok(false);
-        }
-
-        let name = identifier(&self.publication.name);
-        let mut sql = format!("ALTER PUBLICATION {name} {verb} TABLE {}", table_list(&[table]));
-        if is_addition && context.server.needs_lock_to_publish() {
-            let table = qualified(&table.table_name());
-            sql = format!(
-                "SET LOCAL lock_timeout = 200; LOCK TABLE {table} IN SHARE ROW EXCLUSIVE MODE; {sql}"
-            );
-        }
-
-        match context.connection.query(&sql).await {
-            Err(Failure::Server { .. }) => Ok(false),
-            outcome => outcome.map(|_| true),
-        }
-    }
-
     pub fn listed(&self, table: &TableSummary, settings: &Settings) -> ListedTable {
-        let is_filtered = table.has_row_filter || self.publication.lacks_operations(settings);
-        ListedTable { is_filtered, ..ListedTable::new(table.table_name(), table.has_key) }
+        let is_insert_only = self.publication.is_managed && !table.has_identity;
+        let is_filtered =
+            is_insert_only || table.has_row_filter || self.publication.lacks_operations(settings);
+        ListedTable { is_filtered, is_insert_only, ..ListedTable::new(table.table_name(), table.has_key) }
     }
 
     pub fn inventory(&self) -> Inventory {
@@ -302,8 +293,8 @@ impl Survey {
                 "it is not in the publication",
                 format!("Run: ALTER PUBLICATION {publication} ADD TABLE {};", table_list(shown)),
             ),
-            Gap::NoIdentity => (
-                "it has no replica identity, so publishing it would make its updates and deletes fail",
+            Gap::NoIdentity | Gap::InsertsOnly => (
+                "it has no replica identity, which PostgreSQL needs to send updates and deletes",
                 format!("Give it a primary key, or run:{}", alter_each("REPLICA IDENTITY FULL")),
             ),
             Gap::RefusesUpdates => (
@@ -334,6 +325,7 @@ impl Survey {
         };
 
         let effect = match gap {
+            Gap::InsertsOnly => "is captured only until its first update or delete",
             Gap::RefusesUpdates => "refuses updates and deletes",
             Gap::WeakKey => "can lose rows in its copies",
             Gap::UnloggedKey => "keeps deleted rows in its copies",
@@ -342,6 +334,34 @@ impl Survey {
         let others =
             if tables.len() > 1 { format!(" (one of {} such tables)", tables.len()) } else { String::new() };
         Some(Notice { problem: format!("the table {first}{others} {effect}: {cause}"), remedy })
+    }
+}
+
+/// Returns false if the table is locked, gone or another's. The next survey reports that, or tries again.
+async fn alter(
+    context: &mut Context,
+    publication: &str,
+    verb: &str,
+    table: &TableSummary,
+) -> Result<bool, Failure> {
+    let is_addition = verb == "ADD";
+    if is_addition && !table.is_owned {
+        return Ok(false);
+    }
+
+    let mut sql =
+        format!("ALTER PUBLICATION {} {verb} TABLE {}", identifier(publication), table_list(&[table]));
+    if is_addition && context.server.needs_lock_to_publish() {
+        let table = qualified(&table.table_name());
+        sql = format!("SET LOCAL lock_timeout = 200; LOCK TABLE {table} IN SHARE ROW EXCLUSIVE MODE; {sql}");
+    }
+    attempt(context, &sql).await
+}
+
+async fn attempt(context: &mut Context, sql: &str) -> Result<bool, Failure> {
+    match context.connection.query(sql).await {
+        Err(Failure::Server { .. }) => Ok(false),
+        outcome => outcome.map(|_| true),
     }
 }
 

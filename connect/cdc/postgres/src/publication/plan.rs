@@ -11,6 +11,8 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 pub enum Gap {
     Unpublished,
     NoIdentity,
+    /// It has no identity, but [`Inserts`](super::Inserts) can publish it.
+    InsertsOnly,
     Unlogged,
     UnderPartitions,
     UnderRoot,
@@ -20,9 +22,10 @@ pub enum Gap {
 }
 
 impl Gap {
-    pub const ALL: [Self; 8] = [
+    pub const ALL: [Self; 9] = [
         Self::Unpublished,
         Self::NoIdentity,
+        Self::InsertsOnly,
         Self::Unlogged,
         Self::UnderPartitions,
         Self::UnderRoot,
@@ -123,7 +126,8 @@ impl Plan {
             } else if let Some(membership) = membership {
                 plan.streamed.push((index, membership));
             } else if let Some(culprit) = without_identity[index] {
-                plan.gaps.push((Gap::NoIdentity, culprit));
+                let can_publish = publication.is_managed && !table.is_partitioned;
+                plan.gaps.push((if can_publish { Gap::InsertsOnly } else { Gap::NoIdentity }, culprit));
             } else if publication.is_managed {
                 plan.additions.push(index);
             } else {
