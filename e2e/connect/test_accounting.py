@@ -5,11 +5,11 @@ import json
 import threading
 
 import table_readers
-from confluent_kafka import Producer, TopicPartition
+from confluent_kafka import TopicPartition
 from harness import Cluster, Worker, eventually, http
 from harness.prometheus import expect_alerts
 from sink_helpers import DEAD_LETTERS, Proxy, avro, avro_values, trace
-from test_worker import await_states, read, sink, source
+from test_worker import await_states, sink, source
 
 REGISTRY = "value.converter.schema.registry.url"
 NUMBER = [{"name": "n", "type": "long"}]
@@ -110,34 +110,6 @@ def test_nulls_that_protobuf_loses_are_counted_by_field(tmp_path, cluster):
     eventually("the status has the field", lambda: "3 values of lossy.place" in trace(worker, "lossy"))
     assert f"{setting}=true" in trace(worker, "lossy")
     expect_alerts([worker.url], "KlammConnectorChangingValues")
-
-
-def test_copied_records_of_an_aborted_transaction_are_reported(tmp_path, cluster):
-    cluster.create_topic("lines")
-    levels = ["read_committed", "read_uncommitted"]
-    chosen = [sink(tmp_path / one, name=one) | {"consumer.override.isolation.level": one} for one in levels]
-    worker = Worker(tmp_path, cluster, [sink(tmp_path / "out"), mirror(cluster), *chosen]).start()
-
-    producer = Producer(cluster.client_settings() | {"transactional.id": "writer"})
-    producer.init_transactions(120)
-    for line, end in [("aborted", producer.abort_transaction), ("committed", producer.commit_transaction)]:
-        producer.begin_transaction()
-        producer.produce("lines", line)
-        producer.flush()
-        # So the marker comes in a later fetch than its record.
-        eventually("the record is copied", lambda line=line: line in read(tmp_path / "out"))
-        end(120)
-
-    for name, prefix in [("out", "consumer.override"), ("mirror", "source.consumer")]:
-        [notice] = eventually("it has a notice", lambda name=name: losses(worker, name).get("notices"))
-        assert notice["problem"].endswith("aborted at offset 1 of lines-0")
-        assert f"{prefix}.isolation.level=read_committed" in notice["remedy"]
-    expect_alerts([worker.url], "KlammConnectorNeedsAttention")
-
-    expected = [["committed"], ["aborted", "committed"]]
-    eventually("the others have passed the marker", lambda: [read(tmp_path / one) for one in levels] == expected)
-    metrics = worker.call("GET", "/metrics")[1]
-    assert all(f'klamm_task_notices{{connector="{one}",task="0"}} 0' in metrics for one in levels)
 
 
 def test_a_mirror_counts_the_records_that_were_deleted_unread(tmp_path, cluster):

@@ -226,7 +226,7 @@ class Shop:
             "delete.enabled": "true",
             "auto.create": "true",
             "auto.evolve": "true",
-            "consumer.override.isolation.level": "read_committed",
+            "consumer.override.isolation.level": "read_committed",  # for `--upgrade`: f4136dd8 has another default
         }
         archive = {
             "connector.class": "klamm.BucketSink",

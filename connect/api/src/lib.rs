@@ -1,7 +1,6 @@
 //! The traits of connectors and converters of the native worker. The worker knows them only through these,
 //! and they know the worker only through [`Context`].
 
-mod aborts;
 mod bookmark;
 mod converter;
 mod copies;
@@ -19,7 +18,6 @@ mod sink;
 mod source;
 mod tables;
 
-pub use aborts::AbortWatch;
 pub use async_trait::async_trait;
 pub use bookmark::{Bookmark, Gap, Start, Starts, Stored};
 pub use converter::{Converter, Surroundings, TopicSchemas};

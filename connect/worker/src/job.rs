@@ -43,9 +43,15 @@ pub async fn run(worker: Arc<Worker>, job: Job, spec: Spec, stop: CancellationTo
         progress: Mutex::default(),
         ledger: Arc::default(),
     };
+    // It also runs while the connector has failed.
+    let keep_offsets = async {
+        run.worker.clients.keep_offsets(&run).await;
+        std::future::pending().await
+    };
     tokio::select! {
         biased;
-        () = run.supervised().instrument(span) => {}
+        () = run.supervised().instrument(span.clone()) => {}
+        () = keep_offsets.instrument(span), if run.job.task.is_none() => {}
         () = run.keep_publishing_losses(), if run.job.task.is_some() => {}
         () = run.keep_saving_counts(), if run.job.task.is_some() => {}
     }

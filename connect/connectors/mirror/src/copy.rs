@@ -7,8 +7,8 @@ use crate::{
     syncs::Writer,
 };
 use klamm_connect_api::{
-    AbortWatch, Context, Error, MemoryShare, Position, Remarks, Result, SourceRecord, SourceTask,
-    TopicPartition, async_trait,
+    Context, Error, MemoryShare, Position, Remarks, Result, SourceRecord, SourceTask, TopicPartition,
+    async_trait,
 };
 use klamm_connect_core::{Header, Properties, Record, Settings};
 use klamm_protocol::ErrorCode;
@@ -82,8 +82,6 @@ pub struct Task {
     /// The last error of the reader, until it can read all partitions again.
     obstacle: Option<String>,
     expired: Option<(TopicPartition, Range<i64>)>,
-    /// `None` if the user has chosen an isolation level.
-    aborts: Option<AbortWatch>,
     remarks: Remarks,
 }
 
@@ -130,7 +128,6 @@ impl Task {
         let syncs = settings
             .flag(&keys::SYNCS)
             .then(|| Writer::new(syncs, names.syncs(), settings.number(&keys::LAG)));
-        let watch = AbortWatch::new(&context.remarks, "source.consumer.isolation.level");
 
         Ok(Self {
             source,
@@ -143,7 +140,6 @@ impl Task {
             unwritten: VecDeque::new(),
             obstacle: None,
             expired: None,
-            aborts: (!client.contains_key("isolation.level")).then_some(watch),
             remarks: context.remarks.clone(),
         })
     }
@@ -177,10 +173,6 @@ impl Task {
     }
 
     fn accept(&mut self, fetched: Fetched) -> Result<Vec<SourceRecord>> {
-        if let Some(aborts) = &mut self.aborts {
-            aborts.observe(&fetched);
-        }
-
         let (topic, index) = &fetched.partition;
         if let Some(lost) = fetched.lost.as_ref().filter(|lost| lost.start.0 > 0) {
             let wanted = lost.start.0;

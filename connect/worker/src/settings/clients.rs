@@ -42,13 +42,12 @@ const RESET: Setting<Reset> = Key::new(
     "Without an offset.",
 )
 .typed();
-const ISOLATION: Setting<Isolation> = Key::new(
+const ISOLATION: Key = Key::new(
     "isolation.level",
     Type::Choice(&["read_uncommitted", "read_committed"]),
-    "read_uncommitted",
-    "Of transactions.",
-)
-.typed();
+    "read_committed",
+    "With read_uncommitted, a sink also gets the records of open and aborted transactions.",
+);
 const POLL_RECORDS: Setting<usize> =
     Key::new("max.poll.records", POSITIVE, "500", "In one call of a sink.").typed();
 const POLL_INTERVAL: Setting<Duration> =
@@ -72,7 +71,7 @@ pub(super) const KEYS: &[Key] = &[
     BATCH_BYTES.key,
     RECORD_BYTES.key,
     RESET.key,
-    ISOLATION.key,
+    ISOLATION,
     POLL_RECORDS.key,
     POLL_INTERVAL.key,
     SESSION_TIMEOUT.key,
@@ -101,24 +100,9 @@ impl SettingValue for Reset {
     }
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Isolation {
-    Uncommitted,
-    Committed,
-}
-
-impl SettingValue for Isolation {
-    const SHAPE: Shape = Shape::Choice;
-
-    fn read(settings: &Settings, key: &Key) -> Self {
-        if settings.choice(key) == "read_committed" { Self::Committed } else { Self::Uncommitted }
-    }
-}
-
 pub struct ConsumerSettings {
     pub reset: Reset,
-    /// `None` if the user has not chosen one.
-    pub isolation: Option<Isolation>,
+    pub reads_committed: bool,
     pub excludes_internal: bool,
     pub metadata_age: Duration,
     pub poll_records: usize,
@@ -135,7 +119,7 @@ impl ConsumerSettings {
     pub fn of(client: &Settings) -> Self {
         Self {
             reset: client.read(&RESET),
-            isolation: client.given(&ISOLATION).map(|_| client.read(&ISOLATION)),
+            reads_committed: client.choice(&ISOLATION) != "read_uncommitted",
             excludes_internal: client.read(&EXCLUDES_INTERNAL),
             metadata_age: client.read(&METADATA_AGE),
             poll_records: client.read(&POLL_RECORDS),

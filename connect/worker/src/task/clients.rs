@@ -1,6 +1,6 @@
 //! The calls of the tasks to Kafka. The tests put a cluster in memory behind these traits.
 
-use super::{member::Member, output::KafkaOutput, pipeline::Encoded};
+use super::{member::Member, output::KafkaOutput, pipeline::Encoded, retention};
 use crate::{heartbeat::Standing, job::Run, worker::Resolved};
 use klamm_connect_api::{Bookmark, LogId, Offsets, Position, Result, TopicPartition, async_trait};
 use klamm_records::Record;
@@ -18,6 +18,8 @@ pub trait Clients: Send + Sync {
     fn input(&self, run: &Run, resolved: &Resolved) -> Result<Box<dyn Input>>;
     fn output(&self, run: &Run, resolved: &Resolved) -> Result<Box<dyn Output>>;
     async fn store_offsets(&self, run: &Run, offsets: &SourcePositions) -> Result<()>;
+    /// Keeps the brokers from deleting the offsets of a sink whose tasks do not run. It returns only for a source.
+    async fn keep_offsets(&self, run: &Run);
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -67,6 +69,8 @@ pub trait Input: Send {
 
     async fn bounds(&mut self, partitions: &[TopicPartition])
     -> Result<BTreeMap<TopicPartition, Range<i64>>>;
+    /// The offsets before the first open transactions. It is empty if the reader does not wait for those.
+    async fn stable_ends(&mut self, partitions: &[TopicPartition]) -> Result<Offsets>;
     /// Leaves out a partition whose leader has not reached the epoch.
     async fn epoch_ends(&mut self, epochs: &BTreeMap<TopicPartition, i32>) -> Result<Offsets>;
     /// Fails unless the leaders that answer are the current ones.
@@ -104,5 +108,9 @@ impl Clients for KafkaClients {
 
     async fn store_offsets(&self, run: &Run, offsets: &SourcePositions) -> Result<()> {
         run.worker.offsets.put(&run.job.connector, offsets).await
+    }
+
+    async fn keep_offsets(&self, run: &Run) {
+        retention::keep_offsets(run).await;
     }
 }

@@ -8,12 +8,11 @@ use crate::{
     heartbeat::{Heartbeat, Standing},
     job::Run,
     retry::BACKOFF,
-    settings::clients::{self, ConsumerSettings, Isolation, error},
+    settings::clients::{self, ConsumerSettings, error},
     worker::{Resolved, Worker},
 };
 use klamm_connect_api::{
-    AbortWatch, Bookmark, COMMIT_MARK, Error, LogId, MemoryShare, Offsets, Result, TopicPartition,
-    async_trait,
+    Bookmark, COMMIT_MARK, Error, LogId, MemoryShare, Offsets, Result, TopicPartition, async_trait,
 };
 use klamm_protocol::ErrorCode;
 use klamm_sdk::{Cluster, Commit, GroupMember, PartitionKey, Reader, ReaderSettings};
@@ -35,7 +34,7 @@ pub struct Member {
     has_evicted: bool,
     is_joining: bool,
     reader: Reader,
-    aborts: Option<AbortWatch>,
+    reads_committed: bool,
     memory: MemoryShare,
     /// Two chunks like the last would exceed that share. A broker sends a whole batch, however small the fetch is.
     is_full: bool,
@@ -88,27 +87,32 @@ fn instance_id(Run { worker, job, .. }: &Run) -> String {
     format!("{owner:.200}-{name:08x}-{}.klamm", job.task.unwrap_or_default())
 }
 
+pub fn reads_committed(run: &Run, Resolved { plugin, settings, .. }: &Resolved) -> bool {
+    plugin.about().reads_committed
+        || ConsumerSettings::of(&run.worker.client_settings(settings, clients::CONSUMER)).reads_committed
+}
+
 impl Member {
-    pub fn new(run: &Run, Resolved { plugin, settings: connector, context }: &Resolved) -> Result<Self> {
+    pub fn new(run: &Run, resolved: &Resolved) -> Result<Self> {
+        let Resolved { settings: connector, context, .. } = resolved;
+        let reads_committed = reads_committed(run, resolved);
         let settings = ConsumerSettings::of(&run.worker.client_settings(connector, clients::CONSUMER));
         let group = run.worker.group_of(&run.job.connector, connector);
         let member = GroupMember::new(&context.cluster, group, Vec::new())
             .with_timeouts(settings.session_timeout, settings.poll_interval)
             .with_instance(instance_id(run).into());
         let reading = ReaderSettings {
-            read_committed: plugin.about().reads_committed
-                || settings.isolation == Some(Isolation::Committed),
+            read_committed: reads_committed,
             fetch_bytes: settings.fetch_bytes,
             partition_bytes: settings.partition_bytes,
             rack: settings.rack.as_str().into(),
             ..ReaderSettings::default()
         };
-        let watch = AbortWatch::new(&context.remarks, "consumer.override.isolation.level");
 
         Ok(Self {
             worker: run.worker.clone(),
             cluster: context.cluster.clone(),
-            aborts: settings.isolation.is_none().then_some(watch),
+            reads_committed,
             subscription: Subscription::of(connector)?,
             topics: Topics::new(),
             heartbeat: None,
@@ -212,6 +216,13 @@ impl Input for Member {
         Ok(marks.iter().map(|(key, marks)| (partition(key), marks.start.0..marks.end.0)).collect())
     }
 
+    async fn stable_ends(&mut self, partitions: &[TopicPartition]) -> Result<Offsets> {
+        let keys: Vec<_> = partitions.iter().filter(|_| self.reads_committed).map(key).collect();
+        let ends = self.cluster.stable_offsets(&keys).await.map_err(error)?;
+
+        Ok(ends.iter().map(|(key, end)| (partition(key), end.0)).collect())
+    }
+
     async fn epoch_ends(&mut self, epochs: &BTreeMap<TopicPartition, i32>) -> Result<Offsets> {
         let epochs = epochs.iter().map(|(partition, epoch)| (key(partition), LeaderEpoch(*epoch))).collect();
         let ends = self.cluster.epoch_ends(&epochs).await.map_err(error)?;
@@ -227,9 +238,6 @@ impl Input for Member {
     fn assign(&mut self, partition: &TopicPartition, at: &Bookmark) {
         let key = key(partition);
         self.reader.pin(key.0.clone(), TopicId(at.log.topic.parse().unwrap_or_default()));
-        if let Some(aborts) = &mut self.aborts {
-            aborts.forget(&key);
-        }
         self.reader.assign(key, Offset(at.offset), None);
     }
 
@@ -243,9 +251,6 @@ impl Input for Member {
         }
         self.reader.limit_memory(self.memory.guaranteed());
         let Some(fetched) = self.reader.next().await.map_err(error)? else { return Ok(None) };
-        if let Some(aborts) = &mut self.aborts {
-            aborts.observe(&fetched);
-        }
 
         let bytes: usize = fetched.batches().iter().map(|batch| batch.bytes().len()).sum();
         self.is_full = 2 * bytes > self.memory.guaranteed();

@@ -11,6 +11,7 @@ mod pipeline;
 mod positions;
 mod restores;
 pub mod resync;
+mod retention;
 mod sink;
 mod source;
 mod topics;

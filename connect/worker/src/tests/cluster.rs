@@ -32,6 +32,8 @@ impl Clients for Shared {
         Ok(Box::new(Producer { world: self.clone(), queue: Vec::new() }))
     }
 
+    async fn keep_offsets(&self, _: &Run) {}
+
     async fn store_offsets(&self, _: &Run, offsets: &SourcePositions) -> Result<()> {
         for (source, offset) in offsets {
             self.call("store offsets").await?;
@@ -134,6 +136,10 @@ impl Input for Member {
         self.world.call("bounds").await?;
         let bounds = self.world.lock().logs.each_ref().map(|log| log.start..log.end());
         Ok(partitions.iter().map(|one| (one.clone(), bounds[one.1 as usize].clone())).collect())
+    }
+
+    async fn stable_ends(&mut self, _: &[TopicPartition]) -> Result<Offsets> {
+        Ok(Offsets::new())
     }
 
     async fn epoch_ends(&mut self, epochs: &BTreeMap<TopicPartition, i32>) -> Result<Offsets> {

@@ -18,7 +18,7 @@ use std::{
 pub const CONNECTOR: Expected = &[("connector-dropping-records", "sink")];
 pub const TABLE: Expected = &[("table-dropping-records", "sink")];
 pub const NULLS: Expected = &[("connector-changing-values", "source")];
-pub const ABORTED: Expected = &[("connector-needs-attention", "sink")];
+pub const AHEAD: Expected = &[("connector-needs-attention", "sink")];
 pub const MISFITS: Expected = &[("table-changing-values", "sink")];
 pub const MISSPELLED: Expected = &[("table-needs-attention", "sink")];
 
@@ -213,24 +213,12 @@ async fn long_test_of_a_connector_that_loses_nulls() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn long_test_of_a_connector_that_copies_aborted_records() {
-    let pipeline = Pipeline::start("aborted-connector").await;
+async fn long_test_of_a_sink_that_is_ahead_of_its_topic() {
+    let pipeline = Pipeline::start("ahead-connector").await;
+    let offsets = [(("rows".into(), PartitionIndex(0)), Offset(1000))].into();
+    pipeline.patient.cluster("test").set_group_offsets(&"connect-sink".into(), &offsets).await.unwrap();
+
     let config = json!({"connector.class": "FileStreamSink", "topics": "rows", "file": "out"});
     pipeline.change("PUT /connectors/sink/config", &config.to_string());
-
-    let begin_transaction = || {
-        let (reader, mut input) = std::io::pipe().unwrap();
-        input.write_all("12345678\n".repeat(2000).as_bytes()).unwrap();
-
-        let mut kcat = Command::new("kcat");
-        kcat.args(["-P", "-b", &pipeline.patient.address, "-t", "rows", "-X", "transactional.id=writer"]);
-        (Process::spawn(kcat.args(["-X", "transaction.timeout.ms=900000"]).stdin(reader)).unwrap(), input)
-    };
-    let _first = begin_transaction();
-    pipeline.until_has("/connectors/sink/topics", "rows");
-    pipeline.check(ABORTED, None);
-
-    // A second producer with the same id aborts the transaction of the first.
-    let _second = begin_transaction();
-    pipeline.check(ABORTED, Some("it has copied records of a transaction that was aborted"));
+    pipeline.check(AHEAD, Some("rows-0 was cut at an unknown offset before 1000"));
 }

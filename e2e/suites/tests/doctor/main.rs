@@ -54,7 +54,7 @@ fn each_rule_has_a_cluster_that_triggers_it() {
         connectors::CONNECTOR,
         connectors::TABLE,
         connectors::NULLS,
-        connectors::ABORTED,
+        connectors::AHEAD,
         connectors::MISFITS,
         connectors::MISSPELLED,
         grey::HANGING,

@@ -180,7 +180,14 @@ impl Consumer<'_> {
         }
 
         let partitions: Vec<_> = epochs.keys().cloned().collect();
-        let bounds = self.input.bounds(&partitions).await?;
+        let mut bounds = self.input.bounds(&partitions).await?;
+        // A sink that starts at the end must get all records of a transaction that is still open.
+        let starts_at_end =
+            |one: &&TopicPartition| claims.reset == Some(Reset::Latest) && claims.bookmarks[*one].is_none();
+        let new: Vec<_> = partitions.iter().filter(starts_at_end).cloned().collect();
+        for (partition, end) in self.input.stable_ends(&new).await? {
+            bounds.entry(partition).and_modify(|range| range.end = end.max(range.start).min(range.end));
+        }
         let ends = self.input.epoch_ends(&epochs).await?;
 
         let mut states = BTreeMap::new();

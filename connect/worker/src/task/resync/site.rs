@@ -9,6 +9,7 @@ use crate::{
     settings::clients::error,
     task::{
         consumer::Received,
+        member::reads_committed,
         pipeline::{Outcome, Pipeline},
         sink::SharedTask,
     },
@@ -29,6 +30,8 @@ use tokio::{
 };
 
 const BATCH_BYTES: usize = 8 << 20;
+/// The longest wait for an open transaction while rows are locked.
+const LOCKED_WAIT: Duration = Duration::from_secs(5);
 
 type Records = Box<dyn Iterator<Item = Result<Received>> + Send>;
 
@@ -138,6 +141,10 @@ impl<'a> TaskSite<'a> {
         target: Target,
         is_wanted: &'a (dyn Fn(&Board) -> bool + Sync),
     ) -> Result<Self> {
+        // A record that the task never gets proves nothing about a row.
+        let reading =
+            ReaderSettings { read_committed: reads_committed(run, resolved), ..ReaderSettings::default() };
+
         Ok(Self {
             run,
             resolved,
@@ -146,7 +153,7 @@ impl<'a> TaskSite<'a> {
             is_wanted,
             locked: None,
             pipeline: pipeline_of(run, resolved)?,
-            reader: Reader::new(&resolved.context.cluster, ReaderSettings::default()),
+            reader: Reader::new(&resolved.context.cluster, reading),
             rest: None,
             memory: resolved.context.memory.fetches.join(),
         })
@@ -191,9 +198,15 @@ impl Site for TaskSite<'_> {
     }
 
     async fn read(&mut self) -> Result<Option<Batch>> {
+        let began = Instant::now();
         while self.rest.is_none() {
             if self.reader.is_finished() {
                 return Ok(None);
+            }
+            if self.reader.is_caught_up() && began.elapsed() > self.patience()?.max(LOCKED_WAIT) {
+                return Err(Error::Retriable(
+                    "an open transaction holds back records of the topic".to_owned(),
+                ));
             }
 
             self.reader.limit_memory(self.memory.guaranteed());
