@@ -17,7 +17,7 @@ OLD = 1_000_000_000_000
 
 def connectors(servers, more=None):
     settings = {"source.cluster.alias": "old", "target.cluster.alias": "new", "topics": "orders.*"}
-    settings |= {"source.cluster.bootstrap.servers": servers, "source.consumer.isolation.level": "read_committed"}
+    settings |= {"source.cluster.bootstrap.servers": servers}
     settings |= {"sync.group.offsets.enabled": True, "replication.factor": 1, "tasks.max": 2}
     settings |= {f"{topic}.topic.replication.factor": 1 for topic in ("offset-syncs", "checkpoints", "heartbeats")}
     settings |= {f"{work}.interval.seconds": 1 for work in ("refresh.topics", "refresh.groups", "emit.checkpoints")}
@@ -98,6 +98,33 @@ def test_topics_and_groups_are_copied(tmp_path, cluster, kind):
     wait_for_copy(source, cluster, "orders", "old.orders")
     wait_for_copy(source, cluster, "orders2", "old.orders2")
     assert eventually("a heartbeat", lambda: cluster.consume("heartbeats"))[0].key() == b"\0\3old\0\3new"
+
+
+def test_a_copy_keeps_the_records_that_the_brokers_of_its_source_keep(tmp_path):
+    source = Cluster(tmp_path / "source", settings={"log.retention.ms": -1}).start()
+    checks = {"log.retention.check.interval.ms": 100, "log.initial.task.delay.ms": 0}
+    target = Cluster(tmp_path / "target", settings=checks).start()
+    target.create_topic("old.orders-existing")
+    topics = {"orders": {}, "orders-existing": {}, "orders-brief": {"retention.ms": 1000}}
+    for topic, config in topics.items():
+        source.create_topic(topic, config=config)
+    producer = Producer(source.client_settings())
+    for topic in ("orders", "orders-existing"):
+        producer.produce(topic, "old", timestamp=OLD)
+    assert producer.flush(120) == 0
+
+    Worker(tmp_path, target, connectors(source.bootstrap)[:1]).start()
+    for topic in ("orders", "orders-existing"):
+        wait_for_copy(source, target, topic, f"old.{topic}")
+
+    # Two records that expire one after the other prove that a whole check of the retention has run.
+    producer = Producer(target.client_settings())
+    for _ in range(2):
+        producer.produce("old.orders-brief", "old", timestamp=OLD)
+        assert producer.flush(120) == 0
+        eventually("the record expires", lambda: not target.consume("old.orders-brief"))
+    for topic in ("orders", "orders-existing"):
+        assert contents(target, f"old.{topic}") == contents(source, topic) != []
 
 
 @pytest.mark.long
@@ -191,6 +218,7 @@ def test_worker_takes_over_from_java_and_hands_back(tmp_path, cluster):
     write_transactions(source)
     commit(source, 15)
     more = {"target.cluster.bootstrap.servers": cluster.bootstrap, "sync.topic.acls.enabled": False}
+    more["source.consumer.isolation.level"] = "read_committed"
     more |= {"key.converter": BYTES, "value.converter": BYTES, "sync.group.offsets.interval.seconds": 1}
     native = Worker(tmp_path, cluster, connectors(source.bootstrap, more | {"offset.lag.max": 0}))
     jars = install.maven("mirror", *(f"org.apache.kafka:connect-{name}:4.3.1" for name in ("mirror", "runtime")))

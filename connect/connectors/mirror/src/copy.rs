@@ -93,7 +93,7 @@ impl Task {
             client.get(name).is_some_and(|own| own.trim().eq_ignore_ascii_case(value))
         };
         let reading = ReaderSettings {
-            read_committed: has("isolation.level", "read_committed"),
+            read_committed: !has("isolation.level", "read_uncommitted"),
             partition_bytes: 1 << 20,
             rewind_past_end: true,
             rack: client.get("client.rack").map_or("", |rack| rack.trim()).into(),

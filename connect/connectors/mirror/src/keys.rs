@@ -66,11 +66,11 @@ pub const CONFIGS_EXCLUDE: Key = Key::new(
      min.insync.replicas",
     "Regular expressions for the topic configuration properties that are not copied.",
 );
-pub const DEFAULTS: Key = Key::new(
+pub const DEFAULTS: Key = Key::optional(
     "use.defaults.from",
     Type::Choice(&["source", "target"]),
-    "target",
-    "With source, settings that a topic has from its brokers are copied too.",
+    "With source, all settings that a topic has from its brokers are copied, and with target none. By default, \
+     those are copied without which the copy would lose records earlier.",
 );
 pub const ACLS: Key =
     Key::optional("sync.topic.acls.enabled", Type::Boolean, "No effect: ACLs are not copied.");

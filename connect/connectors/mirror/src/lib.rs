@@ -8,6 +8,7 @@ mod heartbeat;
 mod keys;
 mod names;
 mod plugin;
+mod retention;
 mod syncs;
 mod topics;
 mod translate;

@@ -2,7 +2,7 @@
 
 use crate::{
     clusters::{Clusters, failed, fatal},
-    keys,
+    keys, retention,
 };
 use klamm_connect_api::{Error, Result};
 use klamm_connect_core::{Key, Problem, Properties, Settings, pattern::Patterns};
@@ -27,29 +27,49 @@ pub async fn prepare(settings: &Settings, clusters: &Clusters) -> Result<Vec<Par
     let existing: BTreeMap<Str, usize> =
         existing.into_iter().map(|one| (one.name, one.partitions.len())).collect();
     let wanted = source.topic_configs(&originals, None).await.map_err(failed)?;
-    let current = target.topic_configs(&remotes, None).await.map_err(failed)?;
+    let mut current = target.topic_configs(&remotes, None).await.map_err(failed)?;
     let copies_settings = settings.flag(&keys::CONFIGS) && settings.number(&keys::CONFIGS_INTERVAL) >= 0;
     let excluded = Patterns::of(settings, &keys::CONFIGS_EXCLUDE).map_err(fatal)?;
-    let with_defaults = settings.choice(&keys::DEFAULTS) == "source";
+    let defaults = settings.choice(&keys::DEFAULTS);
 
     for (topic, remote) in topics.iter().zip(&remotes) {
-        let config = wanted.get(&topic.name).map(|entries| copied_values(entries, &excluded, with_defaults));
-        let config = config.transpose().map_err(fatal)?;
         let partitions = i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX);
-        let Some(count) = existing.get(remote) else {
-            let hidden = format!("cannot read the settings of {}, which needs DescribeConfigs", topic.name);
-            let config = config.ok_or(Error::Retriable(hidden))?;
-            create(target, remote, partitions, settings, &keys::REPLICATION, config).await?;
-            continue;
-        };
-        if *count < topic.partitions.len() {
+        let count = existing.get(remote);
+        if count.is_some_and(|count| *count < topic.partitions.len()) {
             target.grow_topic(remote, partitions).await.map_err(failed)?;
         }
-        if let (true, Some(config), Some(current)) = (copies_settings, config, current.get(remote)) {
-            update(target, remote, config, &values(current.iter())).await;
+
+        let Some(entries) = wanted.get(&topic.name) else {
+            count.ok_or_else(|| hidden(&topic.name))?;
+            continue;
+        };
+        let mut config = copied_values(entries, &excluded, defaults == "source").map_err(fatal)?;
+        let original = if defaults.is_empty() {
+            copied_values(entries, &excluded, true).map_err(fatal)?
+        } else {
+            Properties::new()
+        };
+
+        if count.is_none() {
+            config.extend(
+                original.get_key_value(retention::POLICY).map(|(name, own)| (name.clone(), own.clone())),
+            );
+            create(target, remote, partitions, settings, &keys::REPLICATION, config.clone()).await?;
+            if !original.is_empty() {
+                current
+                    .extend(target.topic_configs(std::slice::from_ref(remote), None).await.map_err(failed)?);
+                current.get(remote).ok_or_else(|| hidden(remote))?;
+            }
+        }
+        if let Some(current) = current.get(remote).filter(|_| copies_settings || count.is_none()) {
+            update(target, remote, config, &original, &values(current.iter())).await?;
         }
     }
     Ok(topics.iter().flat_map(Topic::keys).collect())
+}
+
+fn hidden(topic: &Str) -> Error {
+    Error::Retriable(format!("cannot read the settings of {topic}, which needs DescribeConfigs"))
 }
 
 fn copied_values(
@@ -70,15 +90,43 @@ fn values<'a>(entries: impl Iterator<Item = &'a ConfigEntry>) -> Properties {
     entries.filter_map(|entry| Some((entry.name.to_string(), entry.value.as_ref()?.to_string()))).collect()
 }
 
-/// A setting that the target refuses does not stop the records.
-async fn update(target: &Cluster, topic: &Str, wanted: Properties, current: &Properties) {
-    let differing = wanted.into_iter().filter(|(name, value)| current.get(name) != Some(value));
-    let changes: BTreeMap<_, _> = differing.map(|(name, value)| (name, Some(value))).collect();
-    if !changes.is_empty()
-        && let Err(error) = target.alter_configs(&ConfigResource::Topic(topic.clone()), &changes).await
-    {
+/// A setting that the target refuses stops the mirror only if the copy would lose records without it.
+async fn update(
+    target: &Cluster,
+    topic: &Str,
+    mut wanted: Properties,
+    original: &Properties,
+    current: &Properties,
+) -> Result<()> {
+    let planned = current.clone().into_iter().chain(wanted.clone()).collect();
+    let keeping = retention::lengthened(original, &planned);
+    wanted.retain(|name, _| !keeping.contains_key(name));
+
+    alter(target, topic, keeping, current).await.map_err(|error| {
+        Error::Retriable(format!(
+            "cannot give {topic} the retention of its source: {error}. Allow that, or set {}=target to accept \
+             that the copy loses records earlier",
+            keys::DEFAULTS.name
+        ))
+    })?;
+    if let Err(error) = alter(target, topic, wanted, current).await {
         tracing::warn!(%topic, %error, "cannot copy the settings of a topic");
     }
+    Ok(())
+}
+
+async fn alter(
+    target: &Cluster,
+    topic: &Str,
+    wanted: Properties,
+    current: &Properties,
+) -> klamm_sdk::Result<()> {
+    let differing = wanted.into_iter().filter(|(name, value)| current.get(name) != Some(value));
+    let changes: BTreeMap<_, _> = differing.map(|(name, value)| (name, Some(value))).collect();
+    if changes.is_empty() {
+        return Ok(());
+    }
+    target.alter_configs(&ConfigResource::Topic(topic.clone()), &changes).await
 }
 
 pub async fn create_internal(
