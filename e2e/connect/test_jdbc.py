@@ -345,7 +345,6 @@ def test_check_reports_what_the_database_says(tmp_path, cluster, mysql, postgres
         "certificate",
         "the table public.absent does not exist",
         "must be record_key, record_value or kafka for upsert",
-        "commits after a later row was read",
     ]:
         assert text in result.stderr
 

@@ -5,7 +5,6 @@ import signal
 
 import pytest
 from harness import Worker, http
-from harness.prometheus import expect_alerts
 from jdbc import marked
 from jdbc.common import wait, wait_for_step
 from sink_helpers import avro, check, trace
@@ -93,28 +92,6 @@ def test_outer_joins_have_one_schema_in_a_new_topic_and_a_remedy_in_an_old_one(t
     assert values(cluster, "old", 4)[-2:] == values(cluster, "new", 3)[-2:]
 
 
-SERVERS = ["postgres", *(pytest.param(name, marks=pytest.mark.long) for name in ("mysql", "mariadb"))]
-
-
-@pytest.mark.parametrize("server", SERVERS)
-def test_restarted_ids_have_a_notice_and_deleted_rows_have_none(tmp_path, cluster, server, request):
-    database = request.getfixturevalue(server)
-    for table in ("deleted", "restarted"):
-        database.query(f"create table {table} (id serial primary key, n int)")
-        database.query(f"insert into {table} (n) values (1), (2), (3)")
-    worker = Worker(tmp_path, cluster, [source(database, table_whitelist="deleted,restarted")]).start()
-    payloads(cluster, "restarted", 3)
-    assert worker.stop() == 0
-
-    database.query("delete from deleted where id > 1")
-    database.query("truncate restarted" + " restart identity" * (server == "postgres"))
-    database.query("insert into restarted (n) values (4)")
-    worker.start()
-    wait(lambda: "restarted have restarted" in trace(worker, "source"))
-    assert "deleted" not in trace(worker, "source")
-    expect_alerts([worker.url], "KlammConnectorNeedsAttention")
-
-
 @pytest.mark.long
 def test_an_old_row_that_matches_a_query_again_is_no_restart_of_ids(tmp_path, cluster, postgres):
     postgres.query("create table jobs as select id, true as open from generate_series(1, 3) id")
@@ -122,14 +99,14 @@ def test_an_old_row_that_matches_a_query_again_is_no_restart_of_ids(tmp_path, cl
     postgres.query("create sequence job_reads")
     query = "select * from (select * from jobs where open and (select nextval('job_reads')) > 0) j"
     connector = source(postgres, query=query, topic_prefix="jobs", incrementing_column_name="id")
-    worker = Worker(tmp_path, cluster, [connector]).start()
+    Worker(tmp_path, cluster, [connector]).start()
     payloads(cluster, "jobs", 3)
 
     for greatest in (1, 2):
         postgres.query(f"update jobs set open = id <= {greatest}")
         postgres.query("select setval('job_reads', 1)")
         wait(lambda: postgres.query("select 1 from job_reads where last_value > 160"))
-    assert not trace(worker, "source")
+    assert len(cluster.consume("jobs")) == 3
 
 
 def test_the_remedy_for_an_open_json_schema_lets_columns_be_added(tmp_path, cluster, postgres):

@@ -8,6 +8,8 @@ SOURCE = {"connector.class": "io.confluent.connect.jdbc.JdbcSourceConnector", "p
 SOURCE |= {"query.retry.attempts": 1}
 SINK = {"connector.class": "io.confluent.connect.jdbc.JdbcSinkConnector", "max.retries": 0}
 JAVA = {"klamm.mapping": "java"}
+# Java's default. With it, MySQL's TIMESTAMP is what the server's clock shows.
+JAVA_ZONE = {"db.timezone": "UTC"}
 HERE = Path(__file__).parent
 
 

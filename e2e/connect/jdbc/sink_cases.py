@@ -3,7 +3,7 @@
 import json
 import uuid
 
-from jdbc.common import SINK, create, has_failed, login, wait
+from jdbc.common import JAVA_ZONE, SINK, create, has_failed, login, wait
 
 NOON = 1709294400123
 # `type of the field = JSON -> column`. TS is a timestamp without a zone, and TZ one with it.
@@ -56,7 +56,7 @@ def observe(worker, cluster, database, url, more):
     def start(name, topic, cases, settings):
         cluster.create_topic(topic)
         cluster.produce(topic, [record(cases)])
-        create(worker, name, SINK | {"topics": topic} | settings | more)
+        create(worker, name, SINK | JAVA_ZONE | {"topics": topic} | settings | more)
 
     for variant, cases in [(variant, VALUES) for variant in VARIANTS] + [("alone", [case]) for case in ALONE]:
         name = "t" + uuid.uuid4().hex

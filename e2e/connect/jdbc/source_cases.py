@@ -4,7 +4,7 @@ import json
 import random
 import uuid
 
-from jdbc.common import SOURCE, create, has_failed, login, wait
+from jdbc.common import JAVA_ZONE, SOURCE, create, has_failed, login, wait
 
 
 def seeded(timestamp):
@@ -132,7 +132,7 @@ def observe(worker, cluster, database, url, more):
 
     def start(case, table, settings):
         name = uuid.uuid4().hex
-        create(worker, name, SOURCE | login(database, url, case) | {"topic.prefix": name} | settings | more)
+        create(worker, name, SOURCE | JAVA_ZONE | login(database, url, case) | {"topic.prefix": name} | settings | more)
         return name, name + table
 
     started = []
@@ -163,6 +163,6 @@ def read(worker, cluster, name, topic, labels):
     found = fields(records[0], labels)
     if records[0].key():
         [stored] = wait(lambda: worker.call("GET", f"/connectors/{name}/offsets")[1]["offsets"])
-        stored["offset"].pop("klamm_mapping", None)
+        stored["offset"] = {key: value for key, value in stored["offset"].items() if not key.startswith("klamm_")}
         found |= {"the key": records[0].key().decode(), "the offset": json.dumps(stored, sort_keys=True)}
     return found

@@ -6,7 +6,7 @@ import tempfile
 from pathlib import Path
 
 from harness import Cluster, Worker, servers
-from jdbc.common import HERE, SOURCE, login, wait
+from jdbc.common import HERE, JAVA_ZONE, SOURCE, login, wait
 from jdbc.source_cases import KEYED
 
 FIXTURE = HERE / "309b13e5.json"
@@ -32,6 +32,7 @@ def connector(database, name):
     route = {"transforms": "k,r", "transforms.r.type": "org.apache.kafka.connect.transforms.RegexRouter"}
     route |= {"transforms.r.regex": ".*", "transforms.r.replacement": name, "topic.prefix": "in"}
     url = login(database, database.url, "?serverTimezone=America/Denver" if name == "zoned" else "")
+    url |= {} if name == "zoned" else JAVA_ZONE
     return {"name": name} | SOURCE | url | KEYED | route | SOURCES[name]
 
 

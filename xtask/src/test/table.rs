@@ -211,7 +211,7 @@ pub const SUITES: &[Suite] = &[
         about: "The JDBC source and sink with PostgreSQL and MySQL",
         directories: &["connect/connectors/jdbc/", "connect/tls/"],
         commands: &["cargo xtask connectors -k 'test_jdbc.py or test_jdbc_answers.py or \
-                     test_jdbc_changes.py or test_jdbc_tls.py'"],
+                     test_jdbc_changes.py or test_jdbc_polling.py or test_jdbc_tls.py'"],
         ..SLICE
     },
     Suite {

@@ -5,6 +5,15 @@ use crate::time::Zone;
 use klamm_connect_core::{Problem, Settings, nearest};
 use percent_encoding::percent_decode_str;
 
+/// The zone of a session of MySQL for which the URL names none.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Session {
+    Server,
+    Utc,
+    /// UTC, for a sink that has written in the server's zone before.
+    NewlyUtc,
+}
+
 #[derive(Clone)]
 pub struct Address {
     pub dialect: Dialect,
@@ -17,6 +26,7 @@ pub struct Address {
     pub password: Option<String>,
     /// That of `db.timezone`.
     zone: Option<Zone>,
+    pub session: Session,
     /// Of two with one name, the last counts.
     pub(super) parameters: Vec<(String, String)>,
 }
@@ -102,6 +112,13 @@ impl Address {
         self.zone.clone()
     }
 
+    /// True if MySQL's `TIMESTAMP` is an instant. Whoever names a zone gets Java's reading of the session's clock.
+    pub fn has_exact_instants(&self) -> bool {
+        let sets_zone =
+            self.parameter("sessionVariables").is_some_and(|text| text.to_lowercase().contains("time_zone"));
+        self.dialect == Dialect::MySql && self.zone.is_none() && self.session_zone().is_none() && !sets_zone
+    }
+
     pub fn url_zone(&self) -> Option<&str> {
         self.parameter("connectionTimeZone").or(self.parameter("serverTimezone"))
     }
@@ -150,6 +167,7 @@ impl Address {
             user: present(user),
             password: present(password),
             zone: None,
+            session: Session::Server,
             parameters: query.split('&').filter(|pair| !pair.is_empty()).map(parameter).collect(),
         })
     }

@@ -261,6 +261,19 @@ impl Connection {
             .ok_or_else(|| Failure::new(Cause::Changed, "the database has returned no row"))
     }
 
+    /// The first row, unless there is none or the server refuses the statement. The transaction goes on.
+    pub async fn row_if_allowed(&mut self, statement: Statement) -> Result<Option<Row>, Failure> {
+        self.set_savepoint().await?;
+        let rows = match self.collect(statement).await {
+            Err(failure) if failure.cause == Cause::Outage => return Err(failure),
+            rows => rows
+                .inspect_err(|failure| tracing::debug!(cause = failure.message, "a statement was refused")),
+        };
+
+        self.end_savepoint(rows.is_ok()).await?;
+        Ok(rows.unwrap_or_default().into_iter().next())
+    }
+
     async fn collect(&mut self, statement: Statement) -> Result<Vec<Row>, Failure> {
         let (mut stream, mut rows) = (self.stream(statement), Vec::new());
         while let Some(row) = stream.next().await? {

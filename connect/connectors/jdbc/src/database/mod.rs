@@ -14,7 +14,7 @@ mod session;
 mod tunnel;
 mod types;
 
-pub use address::Address;
+pub use address::{Address, Session};
 pub use catalog::{Column, HISTORY_TABLE, MOST_PLACES, TableName, find_column, list_names};
 pub use connection::{Connection, Parameter, Row, Statement};
 pub use failure::{Cause, Failure};
@@ -34,7 +34,8 @@ pub const PASSWORD: Key = Key::optional("connection.password", Type::Password, "
 pub const TIME_ZONE: Key = Key::optional(
     "db.timezone",
     Type::String,
-    "The zone of times and timestamps that have none. The default is UTC.",
+    "The zone of times and timestamps that have none. The default is UTC. If it is set, it also applies to MySQL's \
+     TIMESTAMP as the session shows it, as in Java.",
 );
 pub const ATTEMPTS: Key =
     Key::optional("connection.attempts", Type::Int(1, i32::MAX as i64), "No effect: attempts have no limit.");
@@ -57,8 +58,8 @@ pub const MAPPING: Key = Key::new(
     "klamm.mapping",
     Type::Choice(&["auto", "java", "legacy"]),
     "auto",
-    "Types and times are always those of the Java connector. A task stops if this setting or its stored state says \
-     legacy. With java it continues at its offsets, and keys can change.",
+    "A task stops if this setting or its stored state says legacy, an earlier mapping of types and times. \
+     With java it continues at its offsets, and keys can change.",
 );
 
 /// Reports what needs Java in both directions, and those of `features` that are used.

@@ -1,7 +1,7 @@
 //! Opens connections, and prepares their sessions.
 
 use super::{
-    Address, Cause, Connection, Dialect, Failure, Statement,
+    Address, Cause, Connection, Dialect, Failure, Session, Statement,
     connection::{Link, Patience},
     parameters::set_variables,
     tunnel::Tunnel,
@@ -101,7 +101,9 @@ async fn connect(address: &Address, host: &str, port: u16, limit: Duration) -> R
     let link = open_link(address, host, port, &mut patience).await?;
     let mut connection = Connection::new(link, address, patience);
     if address.dialect == Dialect::MySql {
-        if let Some(zone) = address.session_zone() {
+        if let Some(zone) =
+            address.session_zone().or((address.session != Session::Server).then_some("+00:00"))
+        {
             connection.set_zone(zone).await?;
         }
         if let Some(variables) = address.parameter("sessionVariables").filter(|text| !text.is_empty()) {

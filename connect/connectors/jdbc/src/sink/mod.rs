@@ -95,8 +95,8 @@ impl Plugin for Sink {
     }
 
     async fn start(&self, settings: &Settings, context: &Context) -> Result<Task> {
-        let address = Address::of(settings).map_err(|problem| Error::Fatal(problem.to_string()))?;
-        mapping::check_sink(settings, context).await?;
+        let mut address = Address::of(settings).map_err(|problem| Error::Fatal(problem.to_string()))?;
+        address.session = mapping::check_sink(settings, context, &address).await?;
         Ok(Task::Sink(Box::new(task::Task::new(settings.clone(), address, context))))
     }
 

@@ -251,6 +251,7 @@ impl Planner {
         named.iter().try_for_each(|(name, _)| dialect.check_name(name)).map_err(bad)?;
 
         let (name, columns) = find_table(&self.settings, connection, &record.record.topic).await?;
+        crate::mapping::check_sink_key(&self.address, connection, &name, &columns).await?;
         let mut table = Table::new(connection, name, columns).await?;
         let is_new = table.columns.is_empty();
         if is_new && !self.settings.flag(&keys::CREATE) {

@@ -42,11 +42,6 @@ pub fn check(settings: &Settings) -> Vec<Problem> {
         refuse(&keys::PREFIX, "may contain only letters, digits, '.', '_' and '-'");
     }
     problems.extend(check_patterns(settings));
-    if mode == Mode::Incrementing || (mode.has_time() && settings.number(&keys::DELAY) == 0) {
-        let why = "a row is skipped if its transaction commits after a later row was read. With concurrent writers, \
-                   use timestamp+incrementing, and a timestamp.delay.interval.ms above the longest transaction.";
-        problems.push(Problem::warning(keys::MODE.name, why));
-    }
     problems
 }
 

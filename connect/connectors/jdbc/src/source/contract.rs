@@ -5,18 +5,21 @@
 
 use super::{columns::KnownColumns, cursor::Cursor, history::History, keys, scan::Scan, sql, tables::Input};
 use crate::{
-    database::{Connection, Dialect, Failure},
+    database::{Connection, Dialect, Failure, SqlType},
     mapping::{self, JAVA, LEGACY, mark_of},
     time::now_ms,
 };
 use klamm_connect_api::{Context, Notes, Position, Result};
 use klamm_connect_core::{
-    Settings,
+    Data, Record, Settings, Struct, Value,
     evolution::{Backfill, ColumnChange},
 };
 use klamm_connect_transforms::Chain;
 use serde_json::json;
 use std::collections::BTreeMap;
+
+/// The entry of a table's note that is true if its records have MySQL's `TIMESTAMP` as the instant.
+const HAS_INSTANTS: &str = "has_instants";
 
 /// Says for each column whether its field is required.
 type Columns = BTreeMap<String, bool>;
@@ -30,6 +33,8 @@ pub struct Contract {
     columns: Option<Columns>,
     known: Option<KnownColumns>,
     writer: String,
+    /// Earlier records have a `TIMESTAMP` as the server's clock showed it.
+    has_shifted_times: bool,
 }
 
 impl Contract {
@@ -72,6 +77,8 @@ impl Contract {
             columns: note.as_ref().filter(|_| !is_legacy).and_then(read_columns),
             known: note.as_ref().and_then(|note| KnownColumns::read(&writer, note, now_ms().unsigned_abs())),
             writer,
+            has_shifted_times: offset.is_some()
+                && note.as_ref().and_then(|note| note.get(HAS_INSTANTS)) != Some(&json!(true)),
         })
     }
 
@@ -121,6 +128,26 @@ impl Contract {
         scan.stamp = Some(stamp.header());
     }
 
+    /// Fails if the instants of `scan` would give its rows other keys than they have had.
+    pub async fn check_keys(
+        &self,
+        settings: &Settings,
+        connection: &mut Connection,
+        scan: &Scan,
+    ) -> Result<(), Failure> {
+        if self.has_shifted_times
+            && scan.decoder.reads_instants
+            && has_instant_in_key(settings, scan)
+            && !mapping::is_utc(connection, "session").await?
+        {
+            return Err(Failure::other(
+                "its keys have a TIMESTAMP that is shifted by the server's time zone. Set db.timezone=UTC to keep \
+                 these keys and times. For the right ones, reset the connector's offsets and choose a new topic",
+            ));
+        }
+        Ok(())
+    }
+
     /// Stores what [`Contract::apply`] has made of `scan`.
     pub async fn settle(&mut self, known: KnownColumns, scan: &Scan) -> Result<()> {
         let fields = scan.schema.fields().iter();
@@ -133,11 +160,13 @@ impl Contract {
         self.notes.put(self.topic_key.clone(), note.clone()).await?;
 
         known.write(&mut note);
+        note.insert(HAS_INSTANTS.to_owned(), json!(scan.decoder.reads_instants));
         note.insert("is_required".to_owned(), json!(columns).to_string().into());
         self.notes.put(self.table_key.clone(), note).await?;
 
         self.columns = Some(columns);
         self.known = Some(known);
+        self.has_shifted_times = false;
         Ok(())
     }
 
@@ -152,6 +181,34 @@ impl Contract {
             Some(columns) => columns.get(&column.name) != Some(&true),
             None if self.history.is_empty => may_become_null(scan, index),
             None => self.history.made_optional.contains(&column.name),
+        }
+    }
+}
+
+/// Passes two rows through the SMTs that differ only in their instants, whatever these rename or convert.
+fn has_instant_in_key(settings: &Settings, scan: &Scan) -> bool {
+    let key = |time: &str| {
+        let values = scan.columns.iter().zip(&scan.kinds).map(|(column, kind)| {
+            let text = match kind {
+                SqlType::Instant => time,
+                SqlType::Date | SqlType::Local => "2000-01-01 00:00:00",
+                _ => "1",
+            };
+            scan.decoder.decode(column, *kind, text.as_bytes()).map_or(Value::Null, |(value, _)| value)
+        });
+
+        let row = Value::Struct(Struct { schema: scan.schema.clone(), values: values.collect() });
+        let topic = scan.input.topic(settings).into();
+        let record =
+            Record { topic, timestamp: Some(0), value: Data::new(&scan.schema, row), ..Record::default() };
+        Some(Chain::new(settings).ok()?.apply(record, None).ok()??.key)
+    };
+
+    match (key("2001-01-01 01:01:01"), key("2002-02-02 02:02:02")) {
+        (Some(one), Some(other)) => one != other,
+        _ => {
+            scan.kinds.contains(&SqlType::Instant)
+                && settings.0.values().any(|class| class.contains("ValueToKey"))
         }
     }
 }

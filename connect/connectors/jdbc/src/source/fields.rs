@@ -38,6 +38,8 @@ fn numeric_mapping(settings: &Settings) -> &'static str {
 pub struct Decoder {
     pub dialect: Dialect,
     pub times: Times,
+    /// MySQL's `TIMESTAMP` is selected in UTC. The session keeps its zone, on which a user's SQL may depend.
+    pub reads_instants: bool,
     is_mariadb: bool,
     /// The driver takes `TINYINT(1)` for a bit, and a bit for a boolean.
     is_flag_a_bit: bool,
@@ -68,6 +70,7 @@ impl Decoder {
         Self {
             dialect: address.dialect,
             times: Times::of(settings, address),
+            reads_instants: address.has_exact_instants(),
             is_mariadb: address.is_mariadb,
             is_flag_a_bit: address.flag("tinyInt1isBit") != Some(false),
             is_bit_a_boolean: address.flag("transformedBitIsBoolean").unwrap_or(address.is_mariadb),
@@ -91,6 +94,11 @@ impl Decoder {
             (Dialect::MySql, SqlType::Float32 | SqlType::Float64) => name,
             // A cast would limit a text to max_allowed_packet.
             (Dialect::MySql, SqlType::Text) => name,
+            // A zero date has no instant.
+            (Dialect::MySql, SqlType::Instant) if self.reads_instants => format!(
+                "COALESCE(CAST(CAST('1970-01-01' AS DATETIME(6)) + INTERVAL NULLIF(UNIX_TIMESTAMP({name}), 0) SECOND \
+                 AS CHAR), CAST({name} AS CHAR))"
+            ),
             (Dialect::MySql, _) => format!("CAST({name} AS CHAR)"),
             // A cast changes some values: it trims char(n), and appends a mask to inet.
             (Dialect::Postgres, SqlType::Text | SqlType::Other) => {

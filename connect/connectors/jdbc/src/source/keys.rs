@@ -51,7 +51,14 @@ pub const DELAY: Key = Key::new(
     "timestamp.delay.interval.ms",
     Type::Long(0, 1 << 45),
     "0",
-    "A row is read when its timestamp is this old. It should exceed the longest transaction.",
+    "A row is read when its timestamp is this old.",
+);
+pub const OVERLAP: Key = Key::new(
+    "klamm.poll.overlap.ms",
+    Type::Long(0, 1 << 45),
+    "300000",
+    "Polls look for late commits among the rows of this time, up to 10,000, and as far back as an open transaction \
+     writes. With 0 they skip late commits, as in Java.",
 );
 pub const NOT_NULL: Key = Key::new(
     "validate.non.null",
@@ -163,6 +170,7 @@ pub const ALL: &[Key] = &[
     AIVEN_INITIAL,
     INITIAL_ID,
     DELAY,
+    OVERLAP,
     NOT_NULL,
     WHITELIST,
     BLACKLIST,

@@ -7,8 +7,11 @@ mod contract;
 mod cursor;
 mod fields;
 mod history;
+mod ids;
 mod keys;
 mod order;
+mod overlap;
+mod poll;
 mod reader;
 mod resume;
 mod scan;
@@ -21,6 +24,7 @@ mod task;
 #[cfg(test)]
 mod tests;
 mod unread;
+mod writers;
 
 use crate::database::{Address, Database, PARAMETERS, java_only};
 use crate::mapping;

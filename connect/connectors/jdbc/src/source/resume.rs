@@ -13,6 +13,10 @@ use crate::{
 use klamm_connect_api::Position;
 use klamm_connect_core::Settings;
 
+/// The entry of an offset that has its time as MySQL's session showed it, and the instant. The Java connector needs
+/// the former, which depends on the server's zone.
+pub const INSTANT: &str = "klamm_instant";
+
 /// The place of an offset on the axis of `scan`.
 pub async fn stored(
     settings: &Settings,
@@ -29,7 +33,15 @@ pub async fn stored(
     }
 
     let cursor = Cursor::of_offset(offset, scan.mode, &scan.zone()).map_err(Failure::other)?;
-    to_axis(connection, scan, cursor).await
+    match stored_instant(offset, cursor).filter(|_| scan.axis() == Axis::HiddenUtc) {
+        Some(instant) => Ok(Cursor { time: Some(instant), ..cursor }),
+        None => to_axis(connection, scan, cursor).await,
+    }
+}
+
+/// `None` also if somebody has edited the time.
+fn stored_instant(offset: &Position, shown: Cursor) -> Option<i64> {
+    offset.get(INSTANT)?.as_str()?.strip_prefix(&format!("{} ", shown.time?))?.parse().ok()
 }
 
 /// Its writer had a session in UTC, so the time of a `TIMESTAMP` is the instant. Other timestamps had the zone of the

@@ -5,16 +5,18 @@ use super::{
     fields::{Decoder, remedy},
     keys,
     order::Order,
+    overlap::Place,
     tables::Input,
 };
 use crate::{
-    database::{Address, Column, Failure, Row, SqlType},
+    database::{Address, Column, Dialect, Failure, Row, SqlType},
     mapping::{JAVA, MARK},
     rest::Rest,
     time::{self, Zone},
 };
 use klamm_connect_api::{Misfit, Position, Remarks};
 use klamm_connect_core::{Data, Field, Header, Kind, Problem, Schema, SchemaRef, Settings, Struct, Value};
+use twox_hash::XxHash3_64;
 
 /// The parameter of a row's schema that lists, as JSON, the `NOT NULL` columns with optional fields. A connector
 /// that has no note for the topic continues from it.
@@ -153,7 +155,17 @@ impl Scan {
         !self.suffix.is_empty()
     }
 
+    /// True if the columns have the time in UTC, so that a statement selects what the session shows after them.
+    pub fn hides_shown_time(&self) -> bool {
+        self.decoder.reads_instants && self.times.iter().any(|index| self.kinds[*index] == SqlType::Instant)
+    }
+
     pub fn shown_time(&self, row: &Row) -> Result<Option<i64>, Failure> {
+        if self.hides_shown_time() {
+            let index = self.columns.len() + usize::from(self.axis() == Axis::HiddenUtc);
+            return Ok(time::parse_timestamp(row.text(index)?));
+        }
+
         for index in &self.times {
             if row.bytes(*index)?.is_some() {
                 return Ok(time::parse_timestamp(row.text(*index)?));
@@ -173,6 +185,34 @@ impl Scan {
             cursor.id = row.text(index)?.parse().ok();
         }
         Ok(cursor)
+    }
+
+    pub fn place(&self, row: &Row) -> Result<Place, Failure> {
+        Ok(Place::of(self.mode, self.cursor(row)?))
+    }
+
+    /// True if only their values tell two rows of one place apart: there is no id, or a row can change twice within
+    /// the precision of its time.
+    pub fn has_prints(&self) -> bool {
+        let is_coarse = |index: &usize| {
+            self.columns[*index]
+                .time_places
+                .map_or(self.decoder.dialect == Dialect::MySql, |places| places < 3)
+        };
+        self.mode.has_time() && (self.id.is_none() || self.times.iter().any(is_coarse))
+    }
+
+    /// A hash of the values. A new column without a value does not change it.
+    pub fn print(&self, row: &Row) -> Result<Option<u32>, Failure> {
+        if !self.has_prints() {
+            return Ok(None);
+        }
+
+        let mut hash = 0;
+        for index in 0..self.columns.len() {
+            hash = row.bytes(index)?.map_or(hash, |bytes| XxHash3_64::oneshot_with_seed(hash, bytes));
+        }
+        Ok(Some(hash as u32))
     }
 
     /// Returns the value and the headers of a row's record, and its size.

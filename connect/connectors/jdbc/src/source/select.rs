@@ -19,6 +19,56 @@ impl Scan {
     /// Selects the rows after `cursor` whose time is before `end`. With [`Axis::HiddenUtc`], the session shows none
     /// of them before `least_shown`, which lets the server use an index.
     pub fn statement(&self, cursor: Cursor, least_shown: Option<i64>, end: i64) -> Statement {
+        self.select(|_| true, cursor, least_shown, Cursor { time: Some(end), id: None }, &self.suffix)
+    }
+
+    /// Selects the rows after `cursor` up to `last`. With `is_brief`, only what [`Scan::print`] needs is not NULL.
+    pub fn rows_between(
+        &self,
+        cursor: Cursor,
+        last: Cursor,
+        least_shown: Option<i64>,
+        is_brief: bool,
+    ) -> Statement {
+        let end = Cursor { time: last.time.map(|time| time + 1), ..last };
+        self.select(
+            |index| !is_brief || self.has_prints() || self.orders_by(index),
+            cursor,
+            least_shown,
+            end,
+            "",
+        )
+    }
+
+    /// As [`Scan::statement`], with only what [`Scan::place`] needs.
+    pub fn places(&self, cursor: Cursor, least_shown: Option<i64>, end: i64) -> Statement {
+        self.select(
+            |index| self.orders_by(index),
+            cursor,
+            least_shown,
+            Cursor { time: Some(end), id: None },
+            "",
+        )
+    }
+
+    pub fn first_rows(&self, count: usize) -> Statement {
+        let all = Cursor { time: Some(0), id: None };
+        self.select(|_| true, Cursor::default(), None, all, &format!("LIMIT {count}"))
+    }
+
+    fn orders_by(&self, column: usize) -> bool {
+        self.id == Some(column) || self.times.contains(&column)
+    }
+
+    /// The rows are before the time of `end`. Those of the last microsecond are up to its id, if it has one.
+    fn select(
+        &self,
+        is_needed: impl Fn(usize) -> bool,
+        cursor: Cursor,
+        least_shown: Option<i64>,
+        end: Cursor,
+        suffix: &str,
+    ) -> Statement {
         let mut bound = self.bound();
         let id = self.id.map(|index| self.name(index));
         let shown = self.time("");
@@ -26,14 +76,25 @@ impl Scan {
         let time = if is_hidden { self.time("UNIX_TIMESTAMP") } else { shown.clone() };
 
         let mut conditions = Vec::from_iter(id.as_ref().map(|id| format!("{id} IS NOT NULL")));
-        let mut expressions = self.expressions();
+        let all = self.expressions().into_iter().enumerate();
+        let mut expressions =
+            Vec::from_iter(all.map(|(index, sql)| if is_needed(index) { sql } else { "NULL".to_owned() }));
         if is_hidden && let (Some(shown), Some(time)) = (&shown, &time) {
             conditions.push(format!("{shown} >= {}", bound.time(least_shown.unwrap_or(FIRST_TIME))));
             expressions.push(format!("CAST(CAST({time} * 1000000 AS SIGNED) AS CHAR)"));
         }
 
+        if let Some(shown) = shown.as_ref().filter(|_| self.hides_shown_time()) {
+            expressions.push(format!("CAST({shown} AS CHAR)"));
+        }
+
         let start = cursor.time.unwrap_or(FIRST_TIME);
-        conditions.extend(time.as_ref().map(|time| format!("{time} < {}", bound.on_axis(end))));
+        let end_time = end.time.unwrap_or(FIRST_TIME);
+        conditions.extend(time.as_ref().map(|time| format!("{time} < {}", bound.on_axis(end_time))));
+        if let Some((id, last)) = id.as_ref().zip(end.id) {
+            let earlier = time.as_ref().map(|time| format!("{time} < {} OR ", bound.on_axis(end_time - 1)));
+            conditions.push(format!("({}{id} <= {})", earlier.unwrap_or_default(), bound.id(last)));
+        }
         match (&time, id.as_ref().zip(cursor.id)) {
             (None, None) => {}
             (None, Some((id, last))) => conditions.push(format!("{id} > {}", bound.id(last))),
@@ -57,11 +118,10 @@ impl Scan {
         let rest = match self.mode {
             Mode::Bulk => self.all_rows(),
             _ => format!(
-                "{} WHERE {} ORDER BY {} {}",
+                "{} WHERE {} ORDER BY {} {suffix}",
                 self.source(),
                 conditions.join(" AND "),
-                order.join(", "),
-                self.suffix
+                order.join(", ")
             ),
         };
         // With the name of its column, an ORDER BY of the suffix would sort the text.

@@ -1,16 +1,17 @@
 //! Reads the tables of one task.
 //!
-//! A poll of a table is one statement, whose result is taken from the socket only as fast as the worker takes
-//! batches. So a table of any size needs the memory of three batches, and the database sorts it once.
+//! A poll reads the new rows of a table in one statement, whose result is taken from the socket only as fast as the
+//! worker takes batches. So a table of any size needs the memory of three batches, and the database sorts it once.
 
 use super::{
     keys,
-    table::{Batch, Batches, OPEN_STATEMENT, Polled, Table},
+    poll::{Batch, Batches, OPEN_STATEMENT, Polled},
+    table::Table,
     tables::{Input, invisible},
 };
 use crate::database::{Cause, Database};
 use klamm_connect_api::{
-    Context, Error, Result, SnapshotEvent, SourceRecord, SourceTask, async_trait, panics,
+    Context, Error, Position, Result, SnapshotEvent, SourceRecord, SourceTask, async_trait, panics,
 };
 use klamm_connect_core::Settings;
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
@@ -21,6 +22,8 @@ use tokio::{
 };
 
 const FIRST_PAUSE: Duration = Duration::from_millis(250);
+/// The longest pause after a poll that a writer has held.
+const HOLD_PAUSE: Duration = Duration::from_secs(1);
 const PATIENCE: Duration = Duration::from_secs(30);
 
 /// The id of the latest snapshot that the worker has asked for, by table.
@@ -30,6 +33,7 @@ pub struct Task {
     batches: mpsc::Receiver<Result<Batch>>,
     requests: watch::Sender<Requests>,
     events: Vec<SnapshotEvent>,
+    offset: Option<(Arc<Position>, Position)>,
     reader: JoinHandle<()>,
     /// It lasts until the reader reports a success.
     error: Option<Error>,
@@ -52,11 +56,19 @@ impl SourceTask for Task {
 
         match batch? {
             Batch::Records(records) => Ok(records),
+            Batch::Offset(partition, offset) => {
+                self.offset = Some((partition, offset));
+                Ok(Vec::new())
+            }
             Batch::Event(event) => {
                 self.events.push(event);
                 Ok(Vec::new())
             }
         }
+    }
+
+    fn take_offset(&mut self) -> Option<(Arc<Position>, Position)> {
+        self.offset.take()
     }
 
     fn resync(&mut self, table: &str, id: &str) {
@@ -107,6 +119,7 @@ pub async fn start(
         batches,
         requests,
         events: Vec::new(),
+        offset: None,
         reader,
         error: None,
         heard_at: Instant::now(),
@@ -148,6 +161,13 @@ async fn read(
                         let why = format!("it reads {} again after a schema change", table.input);
                         database.disconnect();
                         return drop(batches.send(Err(Error::Restart(why))).await);
+                    }
+                    Ok(Polled::Held { is_open }) => {
+                        if is_open {
+                            database.disconnect();
+                        }
+                        next_round = next_round.min(Instant::now() + HOLD_PAUSE);
+                        break;
                     }
                     Ok(Polled::Stalled) => {
                         database.disconnect();

@@ -1,7 +1,7 @@
 //! The source on recorded catalogs and rows.
 
 use super::{columns::KnownColumns, cursor::Cursor, scan::Scan, tables::Input};
-use crate::database::{Column, Dialect, recorded};
+use crate::database::{Address, Column, Dialect, recorded};
 use klamm_connect_api::{Position, Remarks};
 use klamm_connect_core::evolution::ColumnChange::{self, Converted, Renamed, Replaced};
 use serde_json::Value as Json;
@@ -10,7 +10,10 @@ fn polls() -> Vec<(Scan, Json)> {
     let mut polls = Vec::new();
     for (dialect, server) in recorded::servers() {
         for case in server["polls"].as_array().unwrap() {
-            let (settings, address) = recorded::connector(case);
+            // The recorded statements select a TIMESTAMP as the session shows it.
+            let (mut settings, _) = recorded::connector(case);
+            settings.0.entry("db.timezone".to_owned()).or_insert_with(|| "UTC".to_owned());
+            let address = Address::of(&settings).unwrap();
             let input = Input::Table(recorded::table(dialect, case));
             let columns = recorded::columns(dialect, &server["catalogs"][case["catalog"].as_str().unwrap()]);
             polls.push((Scan::new(&settings, &address, &input, &columns).unwrap(), case.clone()));
