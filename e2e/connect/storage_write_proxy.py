@@ -2,8 +2,8 @@
 
 It runs in the emulator's environment, which has gRPC and Google's own messages. Arguments: port, target, and the
 faults of the first appends. It prints each fault. A row with the text `refuse me` gets a row error. The fault `decode`
-prints the rows as JSON in place of appending them. After `discard`, all rows are acknowledged and dropped.
-With `held`, the rows are appended and the answer never comes.
+prints the rows as JSON in place of appending them, and `nulls` the columns that take no default.
+After `discard`, all rows are acknowledged and dropped. With `held`, the rows are appended and the answer never comes.
 """
 
 import json
@@ -54,8 +54,9 @@ def append(requests, context):
             continue
         fault = faults.pop(0) if faults else "none"
         print(fault, flush=True)
-        if fault == "decode":
-            print(json.dumps(decode(schema, rows)), flush=True)
+        if fault in ("decode", "nulls"):
+            nulls = [name for name, meaning in request.missing_value_interpretations.items() if meaning == 1]
+            print(json.dumps(decode(schema, rows)), *nulls * (fault == "nulls"), flush=True)
             yield types.AppendRowsResponse.serialize({"append_result": {"offset": request.offset}})
             continue
         if fault == "quota":

@@ -93,22 +93,20 @@ def test_a_table_waits_at_a_wrong_registry_but_not_at_a_stray_binary_value(tmp_p
     table_readers.wait_for(worker, typed, rows=1, badRecords=0)
 
 
-def test_nulls_that_protobuf_loses_are_counted_by_field(tmp_path, cluster):
-    (tmp_path / "in").write_text("a\nb\nc\n")
-    protobuf = AS_ROW | {"value.converter": "ProtobufConverter", REGISTRY: cluster.registry}
-    setting = "value.converter.optional.for.nullables"
-    choices = {"kept": {setting: True}, "accepted": {setting: False}, "lossy": {}}
+def test_values_that_a_source_changes_are_counted_by_field(tmp_path, cluster):
+    (tmp_path / "in").write_text("€\n€\n€\n")
+    latin = {"value.converter.converter.encoding": "latin1"}
+    choices = {"kept": {}, "accepted": latin | {"klamm.accept.changed.values": "replaced-character"}, "lossy": latin}
     for name in choices:
         cluster.create_topic(name)
 
-    sources = [source(tmp_path / "in", name, name=name) | protobuf | more for name, more in choices.items()]
+    sources = [source(tmp_path / "in", name, name=name) | more for name, more in choices.items()]
     worker = Worker(tmp_path, cluster, sources).start()
     eventually("all is written", lambda: all(total(worker, "delivered_records", name) == 3 for name in choices))
 
-    counts = [total(worker, "changed_values", name, f',cause="null-as-zero",field="{name}.place"') for name in choices]
+    counts = [total(worker, "changed_values", name, f',cause="replaced-character",field="{name}"') for name in choices]
     assert counts == [0, 0, 3]
-    eventually("the status has the field", lambda: "3 values of lossy.place" in trace(worker, "lossy"))
-    assert f"{setting}=true" in trace(worker, "lossy")
+    eventually("the status has the field", lambda: "3 values of lossy" in trace(worker, "lossy"))
     expect_alerts([worker.url], "KlammConnectorChangingValues")
 
 

@@ -102,6 +102,28 @@ def test_a_table_is_created_and_extended(tmp_path, cluster, bigquery, google):
     assert not google.changes
 
 
+def test_only_a_column_without_a_field_gets_its_default(tmp_path, cluster, bigquery, google):
+    def describe(request, forward, decide=google.decide):
+        """The emulator stores no defaults."""
+        if not request.path.split("?")[0].endswith("/tables/defaults"):
+            return decide(request, forward)
+        table = json.loads(forward()[1])
+        table["schema"]["fields"][1]["defaultValueExpression"] = "'new'"
+        return 200, table
+
+    bigquery.query("shop", "create table lake.defaults (id string, state string)")
+    google.decide = describe
+
+    proxy, storage = storage_proxy(tmp_path, bigquery, ["nulls", "nulls"])
+    cluster.create_topic("defaults")
+    cluster.produce("defaults", ['{"id":"null","state":null}', '{"id":"absent"}'])
+    Worker(tmp_path, cluster, [sink(tmp_path, google, storage, "defaults", PLAIN_JSON)]).start()
+
+    eventually("both are committed", lambda: committed(cluster, "sink") == 2)
+    requests = [line for line in proxy.output().splitlines() if line.startswith("[")]
+    assert requests == ['[{"id": "null"}] state', '[{"id": "absent"}]']
+
+
 def test_a_column_is_widened_when_a_value_needs_it(tmp_path, cluster, bigquery, google):
     statements = []
 

@@ -166,3 +166,14 @@ def test_a_snapshot_has_all_rows_whose_keys_begin_alike(capture):
 
     capture.start(capture.including("items", "wide") | {"incremental.snapshot.chunk.size": 3})
     capture.wait("all rows arrive", lambda: sorted(capture.changes("wide")) == [("r", n) for n in range(1, 21)], 30)
+
+
+@pytest.mark.parametrize("kind", ["mysql", "mariadb"])
+@pytest.mark.parametrize("column", ["text", "blob"])
+def test_a_snapshot_has_all_rows_whose_keys_differ_beyond_the_sorted_part(capture, column):
+    capture.run(f"create table longer (id int, k {column} not null, primary key (k(10), id))")
+    rows = numbers(capture.database, 1, 20)
+    capture.run(f"insert into longer select n, concat(repeat('a', 20000), sha2(n, 256)) from {rows}")
+
+    capture.start(capture.including("items", "longer") | {"incremental.snapshot.chunk.size": 3})
+    capture.wait("all rows arrive", lambda: sorted(capture.changes("longer")) == [("r", n) for n in range(1, 21)], 30)

@@ -131,9 +131,20 @@ def test_json_and_transformations_equal_kafkas():
     assert len(passed) == 27 and min(passed.values()) >= 30, passed
 
 
+def test_a_key_gets_the_default_for_null_as_in_java():
+    row = {"type": "struct", "fields": [{"field": "n", "type": "int32", "optional": True, "default": 7}]}
+    record = json.dumps({"schema": row, "payload": {"n": None}}).encode()
+    plain = {"in": JSON, "out": JSON, "out.schemas.enable": "false"}
+    to_key = {"transforms": "t", "transforms.t.type": "ValueToKey", "transforms.t.fields": "n"}
+
+    of_key, made = ours([line(plain | {"is_key": "true"}, None, key=record), line(plain | to_key, record)])
+    assert (of_key["key"], made["key"], made["value"]) == (b'{"n":7}', b'{"n":7}', b'{"n":null}')
+
+
 def test_strings_and_numbers_equal_kafkas():
     r = random.Random(1)
     settings = {"in": JSON, "out": "org.apache.kafka.connect.storage.StringConverter"}
+    settings["in.replace.null.with.default"] = "true"
     records = [cases.record(r, True) for _ in range(600)]
     lines = [line(settings, record) for record in records if b'"bytes"' not in record]
     assert values(lines) == values(lines, java)
@@ -185,7 +196,7 @@ def read(converter, cluster, record):
 
 
 def write(converter, cluster, topic, record=ORDER, **more):
-    more = {"out.decimal.format": "NUMERIC", "out.optional.for.nullables": "true"} | more
+    more = {"out.decimal.format": "NUMERIC"} | more
     return values([line(between(JSON, converter, cluster, **more), json.dumps(record).encode(), topic)])[0]
 
 

@@ -7,9 +7,10 @@ from decimal import Decimal
 import pytest
 from debezium.events import field, record
 from harness import Worker, eventually
-from sink_helpers import committed, trace
+from sink_helpers import DEAD_LETTERS, committed, trace
 from test_jdbc import sink, wait_for_rows
 from test_schema_evolution import INT, SERVERS, TEXT, decimal, temporal
+from test_worker import await_states
 
 CDC = "t.Value"
 
@@ -32,19 +33,23 @@ def prepare(cluster, database, table, columns, records):
 
 
 @pytest.mark.parametrize("server", SERVERS)
-def test_rounding_is_counted_unless_it_is_allowed(tmp_path, cluster, server, request):
+def test_only_a_declared_precision_rounds(tmp_path, cluster, server, request):
     database = request.getfixturevalue(server)
-    columns = f"price decimal(10, 2), day date, rate {'numeric' if server == 'postgres' else 'double'}(10, 1)"
-    fine = row(1, CDC, price=(decimal(12, 4), 1.2345), day=(temporal("Timestamp"), 5), rate=({"type": "double"}, 0.51))
-    counted, allowed = (prepare(cluster, database, name, columns, [fine]) for name in ("counted", "allowed"))
-    worker = Worker(tmp_path, cluster, [counted, allowed | {"klamm.allow.rounding": True}]).start()
+    columns = f"price decimal(10, 2), rate {'numeric' if server == 'postgres' else 'double'}(10, 1), day date, n int"
+    usual = {"price": (decimal(12, 4), 1.2345), "rate": ({"type": "double"}, 0.51)}
+    usual |= {"day": (temporal("Timestamp"), 0), "n": ({"type": "double"}, 2)}
+    changes = {"price": {}, "day": {"day": (temporal("Timestamp"), 5)}, "n": {"n": ({"type": "double"}, 2.25)}}
+    sinks = [prepare(cluster, database, f"of_{n}", columns, [row(1, CDC, **usual | changes[n])]) for n in changes]
+    accepted = {"name": "accepted", "klamm.accept.changed.values": "rounded", "table.name.format": "accepted"}
+    database.query(f"create table accepted (id int primary key, {columns})")
+    worker = Worker(tmp_path, cluster, [*sinks, sinks[-1] | accepted]).start()
 
-    for name in ("counted", "allowed"):
-        wait_for_rows(database, f"select * from {name}", [(1, Decimal("1.23"), datetime.date(1970, 1, 1), 0.5)])
-    words = ["counted.price", "counted.day", "counted.rate", "klamm.allow.rounding"]
-    eventually("the values are counted", lambda: all(word in trace(worker, "counted") for word in words))
-    eventually("the batch has ended", lambda: committed(cluster, "allowed") == 1)
-    assert not trace(worker, "allowed")
+    for name in ("of_price", "accepted"):
+        wait_for_rows(database, f"select * from {name}", [(1, Decimal("1.23"), 0.5, datetime.date(1970, 1, 1), 2)])
+        assert not trace(worker, name)
+    for name in ("day", "n"):
+        await_states(worker, f"of_{name}", "RUNNING", "FAILED")
+        assert f"field {name}:" in trace(worker, f"of_{name}") and not database.query(f"select * from of_{name}")
 
 
 def test_only_a_change_of_the_source_alters_a_column(tmp_path, cluster, postgres):
@@ -95,45 +100,22 @@ def test_a_waiting_alteration_is_shown_and_lets_readers_pass(tmp_path, cluster, 
     wait_for_rows(database, "select * from busy", [(1, None, 2)])
 
 
-@pytest.mark.parametrize("server", SERVERS)
-def test_a_record_that_misses_the_row_of_its_key_is_reported(tmp_path, cluster, server, request):
+@pytest.mark.parametrize("server", ["mariadb", pytest.param("mysql", marks=pytest.mark.long)])
+def test_an_upsert_never_takes_the_row_of_another_key(tmp_path, cluster, server, request):
     database = request.getfixturevalue(server)
     users = [(1, "a", 1), (1, "a", 500), (1, "a", 500), (2, "a", 0), (3, "c", 7)]
     records = [row(id, email=(TEXT, email), balance=(INT, balance)) for id, email, balance in users]
-    upserts, updates, accepted = (
-        prepare(cluster, database, name, "email varchar(80) unique, balance int", records)
-        for name in ("upserts", "updates", "accepted")
-    )
-    database.query("insert into updates values (1, 'a', 0)")
-    update = {"insert.mode": "update"}
-    connectors = [upserts, updates | update, accepted | update | {"klamm.check.keys": False}]
-    worker = Worker(tmp_path, cluster, connectors).start()
+    choices = {"logged": {}, "dead": DEAD_LETTERS, "java": {"klamm.accept.changed.values": "other-row"}}
+    choices["loose"] = {"pk.fields": "balance"}
+    columns = "email varchar(80) unique, balance int"
+    sinks = [prepare(cluster, database, f"by_{name}", columns, records) | more for name, more in choices.items()]
+    worker = Worker(tmp_path, cluster, sinks).start()
 
-    balance = 500 if server == "postgres" else 0
-    wait_for_rows(database, "select id, balance from upserts order by id", [(1, balance), (3, 7)])
-    if server == "postgres":
-        eventually("the log has the rejection and its remedy", lambda: "drop that unique index" in worker.output())
-    else:
-        eventually("the task has a notice", lambda: "overwritten another row" in trace(worker, "upserts"))
-    eventually("the updates are counted", lambda: "2 values of updates.id" in trace(worker, "updates"))
-    eventually("the batch has ended", lambda: committed(cluster, "accepted") == len(users))
-    assert not trace(worker, "accepted")
+    eventually("both pass the record", lambda: committed(cluster, "by_dead") == committed(cluster, "by_java") == 5)
+    for name, balance in {"by_dead": 500, "by_java": 0}.items():
+        assert database.query(f"select id, balance from {name} order by id") == [(1, balance), (3, 7)]
+    assert cluster.count("dead") == 1
 
-
-@pytest.mark.long
-def test_a_replay_passes_a_unique_value_that_has_moved(tmp_path, cluster, mysql):
-    users = [(1, "a", 1), (1, "b", 2), (2, "a", 3)]
-    records = [row(id, email=(TEXT, email), balance=(INT, balance)) for id, email, balance in users]
-    connector = prepare(cluster, mysql, "replayed", "email varchar(80) unique, balance int", records)
-    mysql.query("insert into replayed values (2, 'a', 3)")
-
-    Worker(tmp_path, cluster, [connector | {"errors.tolerance": "none"}]).start()
-    wait_for_rows(mysql, "select * from replayed order by id", users[1:])
-
-
-@pytest.mark.long
-def test_an_upsert_without_a_unique_key_is_named(tmp_path, cluster, mariadb):
-    connector = prepare(cluster, mariadb, "loose", "n int", [row(1, n=(INT, 7))])
-    worker = Worker(tmp_path, cluster, [connector | {"pk.fields": "n"}]).start()
-
-    eventually("the task has a notice", lambda: "loose has no unique key on (n)" in trace(worker, "loose"))
+    for name, cause in {"by_logged": "offset 3 of by_logged-0: another row", "by_loose": "no unique key on"}.items():
+        await_states(worker, name, "RUNNING", "FAILED")
+        assert cause in trace(worker, name) and not database.query(f"select * from {name} where balance = 0")

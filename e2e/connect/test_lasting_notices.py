@@ -10,7 +10,7 @@ from replication.sources import reset_offsets
 from sink_helpers import committed, trace
 from test_accounting import losses
 from test_jdbc import payloads, sink, source, wait_for_rows
-from test_schema_evolution import SERVERS, decimal, wait_for_complaint
+from test_schema_evolution import PLACEHOLDER, SERVERS, decimal, wait_for_complaint
 from test_worker import await_states
 
 
@@ -23,16 +23,22 @@ def crash(worker):
     worker.start()
 
 
-def test_rounded_values_outlast_kills_failures_and_fewer_tasks(tmp_path, cluster, postgres):
+def test_changed_values_outlast_kills_failures_and_fewer_tasks(tmp_path, cluster, postgres):
     def counts():
         found = [task.get("losses", {}).get("misfits", []) for task in worker.tasks("sink")]
         return [sum(one["values"] for one in misfits) for misfits in found]
 
-    postgres.query("create table cents (rate numeric(10, 2) constraint positive check (rate >= 0))")
+    def unchanged(id):
+        """The update of a row that the copy lacks."""
+        fields = [field("id", "int32"), field("body", "string")]
+        return record(fields, {"id": id, "body": PLACEHOLDER}, name="t.Value")
+
+    postgres.query("create table cents (id int primary key constraint positive check (id >= 0), body text)")
+    own = {"insert_mode": "upsert", "pk_mode": "record_value", "pk_fields": "id"}
     cluster.create_topic("cents", 2)
-    worker = Worker(tmp_path, cluster, [sink(postgres, topics="cents", tasks_max=2)]).start()
+    worker = Worker(tmp_path, cluster, [sink(postgres, topics="cents", tasks_max=2, **own)]).start()
     eventually("each task has a partition", lambda: worker.output().count("partitions=1") >= 2)
-    cluster.produce("cents", [{"partition": index, "value": rate(0.0049)} for index in (0, 1)])
+    cluster.produce("cents", [{"partition": index, "value": unchanged(index)} for index in (0, 1)])
     eventually("no record comes again", lambda: committed(cluster, "sink") == 2)
 
     crash(worker)
@@ -40,7 +46,7 @@ def test_rounded_values_outlast_kills_failures_and_fewer_tasks(tmp_path, cluster
     worker.call("PATCH", "/connectors/sink/config", {"tasks.max": 1})
     eventually("one has both counts", lambda: counts() == [2])
 
-    cluster.produce("cents", [rate(-1)])
+    cluster.produce("cents", [record([field("id", "int32")], {"id": -1})])
     await_states(worker, "sink", "RUNNING", "FAILED")
     postgres.query("alter table cents drop constraint positive")
     worker.call("POST", "/connectors/sink/tasks/0/restart")
@@ -101,25 +107,25 @@ def test_a_source_names_columns_that_were_altered_while_it_was_down(tmp_path, cl
 
 
 @pytest.mark.parametrize("server", SERVERS)
-def test_a_sink_that_may_only_write_rows_keeps_running(tmp_path, cluster, server, request):
+def test_a_sink_that_may_only_write_rows_runs_while_they_fit(tmp_path, cluster, server, request):
     database = request.getfixturevalue(server)
     database.query("create table locked (rate decimal(10, 2))")
     database.query(f"create user clerk {'password' if server == 'postgres' else 'identified by'} '{database.password}'")
     database.query("grant select, insert on locked to clerk")
     cluster.create_topic("locked")
-    cluster.produce("locked", [rate(1.25, 2), rate(0.0049), rate(2)])
+    cluster.produce("locked", [rate(1.25, 2), rate(2)])
 
     worker = Worker(tmp_path, cluster, [sink(database, topics="locked", auto_evolve=True, connection_user="clerk")])
     worker.start()
-    wait_for_rows(database, "select rate from locked order by 1", [(0,), (Decimal("1.25"),), (2,)])
-    eventually("the rounding is counted", lambda: "1 value of locked.rate" in trace(worker, "sink"))
+    wait_for_rows(database, "select rate from locked order by 1", [(Decimal("1.25"),), (2,)])
+    cluster.produce("locked", [rate(3.0049)])
+    await_states(worker, "sink", "RUNNING", "FAILED")
+    assert "field rate" in trace(worker, "sink") and database.query("select max(rate) from locked") == [(2,)]
 
     for notice in losses(worker, "sink")["notices"]:
         for statement in notice["remedy"].removeprefix("Run `").rsplit("`, ", 1)[0].split("; "):
             database.query(statement)
     worker.call("POST", "/connectors/sink/tasks/0/restart")
     eventually("the task has restarted", lambda: not trace(worker, "sink"))
-
-    cluster.produce("locked", [rate(3.0049)])
     wait_for_rows(database, "select max(rate) from locked", [(Decimal("3.0049"),)])
     wait_for_rows(database, "select connector from klamm_columns where table_name = 'locked'", [("sink",)])

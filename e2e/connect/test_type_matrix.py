@@ -94,6 +94,8 @@ MYSQL = COMMON | {
 }
 WITHOUT_DAYS = {"time": time(1)}
 WITHOUT_MICROS = WITHOUT_DAYS | {"time(6)": CLOCK, "timestamp(6) null": MOMENT}
+# Only a database or a table has a place for a time beyond one day.
+ACCEPTED = {"klamm.accept.changed.values": "overflow"}
 CONVERTERS = {"avro": "avro.Avro", "protobuf": "protobuf.Protobuf", "schema": "json.JsonSchema", "json": None}
 
 
@@ -115,8 +117,6 @@ class Pipeline:
         if converter:
             settings["value.converter"] = f"io.confluent.connect.{converter}Converter"
             settings["value.converter.schema.registry.url"] = cluster.registry
-        if converter == CONVERTERS["protobuf"]:
-            settings["value.converter.optional.for.nullables"] = True
 
         connector = source(database, table_whitelist=topic, incrementing_column_name="id")
         connector["connection.url"] += "?yearIsDateType=false" * is_mysql
@@ -139,12 +139,12 @@ class Pipeline:
         status, body = self.worker.call("PUT", f"/connectors/{name}/config", settings)
         assert status == 201, body
 
-    def differences(self, name, rows, read=lambda value, _: value, changed=None):
+    def differences(self, name, rows, read=lambda value, _: value, changed=None, is_reported=False):
         """`read` converts a value of a sink without types to the type of the expected one. `changed` has, by type,
-        what the connector `name` stores instead and reports."""
+        what the connector `name` stores instead."""
         full, empty = sorted(rows, key=lambda row: row["id"])
         changed = changed or {}
-        fields = {f"c{n}" for n, kind in enumerate(self.types) if kind in changed}
+        fields = {f"c{n}" for n, kind in enumerate(self.types) if kind in changed and is_reported}
         eventually(f"{name} reports {fields}", lambda: self.reported(name) >= fields)
 
         wrong = [f"{name} reports {field}" for field in self.reported(name) - fields]
@@ -251,7 +251,7 @@ def test_lakehouse(tmp_path, cluster, pipeline):
 
         # No table format has more than 38 digits.
         changed = {"decimal(65,30)": None} | ({"time": None} if name == "Iceberg" else {"time(6)": CLOCK})
-        wrong += pipeline.differences(connector["name"], rows, from_table, changed)
+        wrong += pipeline.differences(connector["name"], rows, from_table, changed, is_reported=True)
         [rest] = [row["_kafka_rest"] for row in rows if row["id"] == 1]
         assert str(WIDEST) in rest and ("12:34:56.789001" in rest) == (name != "Iceberg")
     assert not wrong, "\n".join(wrong)
@@ -274,7 +274,7 @@ def test_lakehouse_keeps_microseconds(tmp_path, cluster, postgres, format):
 def test_bucket(tmp_path, pipeline):
     def write(name):
         own = {"name": name, "connector.class": "klamm.BucketSink", "bucket.url": tmp_path / name, "flush.size": 2}
-        pipeline.deliver(own | {"format.class": f"{name}Format", "json.decimal.format": "NUMERIC"})
+        pipeline.deliver(own | ACCEPTED | {"format.class": f"{name}Format", "json.decimal.format": "NUMERIC"})
         [file] = tmp_path.glob(f"{name}/topics/{pipeline.topic}/*/*")
         return file.open("rb")
 
@@ -317,27 +317,24 @@ def test_parquet_has_wide_decimals_only_where_needed_or_wanted(tmp_path, cluster
 
 @pytest.mark.long
 def test_search_has_microseconds_in_date_nanos(tmp_path, cluster, postgres, opensearch):
-    postgres.query("create table fine (id serial, exact timestamp, accepted timestamp, cut timestamp)")
-    postgres.query("insert into fine values (1" + ", '2024-02-29 01:02:03.456789'" * 3 + ")")
+    postgres.query("create table fine (id serial, exact timestamp, cut timestamp)")
+    postgres.query("insert into fine values (1" + ", '2024-02-29 01:02:03.456789'" * 2 + ")")
     cluster.create_topic("fine")
     http("PUT", f"{opensearch.url}/fine", {"mappings": {"properties": {"exact": {"type": "date_nanos"}}}})
 
-    own = {"name": "sink", "key.ignore": True, "transforms": "accept"}
-    own["transforms.accept.headers"] = "klamm.rest.accepted"
-    own["transforms.accept.type"] = "org.apache.kafka.connect.transforms.DropHeaders"
+    own = {"name": "sink", "key.ignore": True}
     connectors = [source(postgres, table_whitelist="fine"), test_search_sink.sink(opensearch.url, "fine", own)]
     worker = Worker(tmp_path, cluster, connectors).start()
     eventually("the record is committed", lambda: committed(cluster, "sink") == 1)
 
     assert http("GET", f"{opensearch.url}/fine/_source/fine%2B0%2B0")[1]["exact"] == "2024-02-29T01:02:03.456789Z"
-    [misfit] = eventually("the loss is reported", lambda: losses(worker, "sink", "misfits"))
-    assert (misfit["cause"], misfit["field"]) == ("truncated-time", "fine.cut")
-    assert "date_nanos" in trace(worker, "sink") and "needs a new topic" in trace(worker, "sink")
+    assert not trace(worker, "sink")
 
 
 @cases()
 def test_search(pipeline, opensearch):
-    pipeline.deliver(test_search_sink.sink(opensearch.url, pipeline.topic, {"name": "sink", "key.ignore": True}))
+    own = {"name": "sink", "key.ignore": True} | ACCEPTED
+    pipeline.deliver(test_search_sink.sink(opensearch.url, pipeline.topic, own))
 
     rows = []
     for offset in range(2):
@@ -356,7 +353,7 @@ def test_bigquery(tmp_path, pipeline, bigquery, google):
         return 200, request.body
 
     google.changes.append(create)
-    pipeline.deliver(test_bigquery_sink.sink(tmp_path, google, bigquery.grpc, pipeline.topic, {}))
+    pipeline.deliver(test_bigquery_sink.sink(tmp_path, google, bigquery.grpc, pipeline.topic, ACCEPTED))
 
     cells = {"id": "id"}
     for n, (value, *_) in enumerate(pipeline.types.values()):

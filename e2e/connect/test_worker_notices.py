@@ -1,11 +1,11 @@
-"""Restores, missed tombstones and lossy conversions reach the status of their tasks, and a drill starts none."""
+"""Restores and missed tombstones reach the status of their tasks, and a drill starts none."""
 
 import json
 
 import pytest
 import test_jdbc
 from harness import Cluster, Worker, eventually, klamm
-from sink_helpers import PLAIN_JSON, committed, losses, trace
+from sink_helpers import committed, losses, trace
 from test_audit import ANN, Secured
 from test_restored_sinks import KEYS, SCHEMA
 from test_table_identity import backed_up, with_backup
@@ -132,40 +132,6 @@ def test_only_a_sink_that_was_away_for_too_long_reports_tombstones(tmp_path, pos
 
     late, *others = stored_problems(catch_up([*sinks, copy("fresh", "short")]), "late", "timely", "fresh")
     assert "missed tombstones" in late and others == ["", ""]
-
-
-def test_lossy_conversions_are_counted_unless_they_are_accepted(tmp_path, cluster):
-    def misfits(name):
-        return {one["field"]: (one["cause"], one["values"]) for one in losses(worker, name, "misfits")}
-
-    times = {"type": "TimestampConverter$Value", "target.type": "Timestamp"}
-    transforms = {
-        "cast": {"type": "Cast$Value", "spec": "small:int8,flag:boolean"},
-        "text": times | {"field": "at", "format": "yyyy-MM-dd HH:mm:ss.SSSSSS"},
-        "hour": times | {"field": "noon", "format": "yyyy-MM-dd hh:mm"},
-        "unix": times | {"field": "micros", "unix.precision": "microseconds"},
-    }
-    strict = sink(tmp_path / "out") | PLAIN_JSON | {"transforms": ",".join(transforms)}
-    for name, settings in transforms.items():
-        settings["type"] = f"org.apache.kafka.connect.transforms.{settings['type']}"
-        strict |= {f"transforms.{name}.{key}": value for key, value in settings.items()}
-    lenient = strict | {"name": "lenient", "klamm.accept.changed.values": "overflow,misread-time,inexact-float"}
-
-    cluster.create_topic("lines")
-    exact = '{"small":1.5,"flag":"TRUE","at":"2026-08-28 15:01:00.123","micros":5000,"a":{"b":0.30000000000000004}}'
-    lossy = '{"small":300,"flag":"1","at":"2026-08-28 15:01:00.123456","micros":5001,"a":{"b":1234567890123456.789}}'
-    cluster.produce("lines", [exact, lossy, '{"noon":"2026-08-28 11:30"}', '{"noon":"2026-08-28 12:30"}'])
-    worker = Worker(tmp_path, cluster, [strict, lenient]).start()
-
-    assert eventually("one is left", lambda: misfits("lenient")) == {"lines.micros": ("sub-millisecond", 1)}
-    assert eventually("all are counted", lambda: misfits("out")) == {
-        "lines.small": ("overflow", 1),
-        "lines.flag": ("overflow", 1),
-        "lines.at": ("misread-time", 1),
-        "lines.noon": ("misread-time", 1),
-        "lines.micros": ("sub-millisecond", 1),
-        "lines.a.b": ("inexact-float", 1),
-    }
 
 
 def test_a_second_export_to_one_directory_is_reported(tmp_path, cluster):

@@ -3,20 +3,10 @@
 //! The field keeps the type that the Java JDBC source gives it, and a header has the rest (ADR 56). A header says too
 //! little to reveal a field that a transformation has masked or removed.
 
-use crate::{Misfit, Remarks};
 use klamm_connect_core::{Data, Header, Record, Value, logical::Unit};
 
 const PREFIX: &str = "klamm.rest.";
 const UNSIGNED: &str = "unsigned";
-
-const TRUNCATED: Misfit = Misfit {
-    cause: "truncated-time",
-    remedy: "The times lack their microseconds or their whole days, which the records have in the header \
-             klamm.rest.FIELD. To accept the loss, remove the header with the transform DropHeaders. Parquet files and \
-             a search field of the type date_nanos keep microseconds. Or send text from the JDBC source, with \
-             timestamp.granularity=micros_iso_datetime_string or a query that casts a TIME. That changes the field's \
-             type, so it needs a new topic.",
-};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Rest {
@@ -47,6 +37,13 @@ impl Rest {
             .map(|(_, rest)| rest)
     }
 
+    /// The fields that lack more than microseconds, and so are wrong without their headers.
+    pub fn overflows(record: &Record) -> impl Iterator<Item = &str> {
+        let all = record.headers.iter().filter_map(Self::of_header);
+        let wrong = all.filter(|(_, rest)| !matches!(rest, Self::Micros(0..1000))).map(|(field, _)| field);
+        wrong.filter(|field| record.value.value.field(field).is_some_and(|value| !value.is_null()))
+    }
+
     /// Returns the field and its rest, unless this is some other header.
     #[must_use]
     pub fn parse<'a>(header: &'a str, value: &[u8]) -> Option<(&'a str, Self)> {
@@ -67,7 +64,7 @@ impl Rest {
     }
 }
 
-/// A field of a record's value that has only a part of its time. A sink restores it, or counts the loss.
+/// A field of a record's value that has only a part of its time. A sink restores it if it can.
 #[derive(Clone, Copy, Debug)]
 pub struct SplitTime<'a> {
     pub field: &'a str,
@@ -94,9 +91,5 @@ impl<'a> SplitTime<'a> {
         };
         let nanos = millis * Unit::Millis.nanos() + i128::from(self.micros) * Unit::Micros.nanos();
         (0..1000).contains(&self.micros).then_some(nanos)
-    }
-
-    pub fn count_loss(&self, remarks: &Remarks, topic: &str) {
-        remarks.count_misfits(TRUNCATED, &format!("{topic}.{}", self.field), 1);
     }
 }

@@ -31,19 +31,22 @@ pub struct Origin {
     pub leader_epoch: Option<i32>,
     /// The [generation](LogId::generation) in which the record was written.
     pub generation: i64,
+    /// For a task that [stores origins](SinkTask::stores_origins): the id of a topic that was recreated.
+    pub incarnation: Option<Arc<str>>,
     /// For a change event, which a transformation may reduce to its row.
     pub logged: Option<LogPosition>,
 }
 
 impl Origin {
-    /// Returns `topic`, or `topic@GENERATION` for a record that was written after a restore or a recreation. A sink
-    /// that identifies rows by topic, partition and offset needs it, because a lost record may have had the same
-    /// offset.
+    /// Returns `topic`, or `topic@GENERATION` or `topic@ID` for a record that was written after a restore or a
+    /// recreation. A sink that identifies rows by topic, partition and offset needs it, because an earlier record may
+    /// have had the same offset.
     #[must_use]
     pub fn qualify(&self, topic: &str) -> String {
-        match self.generation {
-            0 => topic.to_owned(),
-            generation => format!("{topic}@{generation}"),
+        match (self.generation, &self.incarnation) {
+            (0, None) => topic.to_owned(),
+            (0, Some(id)) => format!("{topic}@{id}"),
+            (generation, _) => format!("{topic}@{generation}"),
         }
     }
 
@@ -99,6 +102,16 @@ pub trait SinkTask: Send {
     /// True if each `put` stores its records before it returns. The worker then commits them also after a later call
     /// has failed the task, so that a restart does not repeat them.
     fn writes_through(&self) -> bool {
+        false
+    }
+
+    /// True if the task stores the keys of this topic. Others pass also if a converter has changed them.
+    fn stores_keys(&self, _topic: &str) -> bool {
+        false
+    }
+
+    /// True if the task stores [`Origin::qualify`].
+    fn stores_origins(&self) -> bool {
         false
     }
 

@@ -63,11 +63,6 @@ pub trait SourceTask: Send {
     /// The offset is stored. Storing runs beside the next poll, so this call follows that poll.
     fn stored(&mut self, _partition: &Position, _offset: &Position) {}
 
-    /// True if null stays null in a field with a default, unless a setting of the converter or SMT says otherwise.
-    fn keeps_null(&self) -> bool {
-        false
-    }
-
     /// The brokers have acknowledged the records of one poll. `offsets` has the offset of each in its topic, or `None`
     /// if it was filtered or tolerated. Polls are reported in their order.
     async fn written(&mut self, _offsets: &[Option<i64>]) -> Result<()> {

@@ -72,11 +72,6 @@ pub trait TableReader: Send {
     /// True once the connector's stored offset has passed every change that the last `read` saw. On an idle database
     /// this must become true within seconds.
     async fn is_published(&mut self, table: &str) -> Result<bool>;
-
-    /// As [`SourceTask::keeps_null`](crate::SourceTask::keeps_null).
-    fn keeps_null(&self) -> bool {
-        false
-    }
 }
 
 /// A part of a table. It may be empty without being the last.

@@ -26,7 +26,7 @@ fn check_accepted_changes(settings: &Settings) -> Option<Problem> {
     let known = Distortion::ALL.map(Distortion::cause);
     let has_unknown = settings.list(&common::ACCEPTED_CHANGES).iter().any(|cause| !known.contains(cause));
     has_unknown
-        .then(|| Problem::error(common::ACCEPTED_CHANGES.name, format!("takes only {}", known.join(", "))))
+        .then(|| Problem::warning(common::ACCEPTED_CHANGES.name, format!("knows only {}", known.join(", "))))
 }
 
 fn check_topics(settings: &Settings) -> Option<Problem> {

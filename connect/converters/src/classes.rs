@@ -119,10 +119,10 @@ fn checked(
     if problems.is_empty() { Ok(class) } else { Err(problems) }
 }
 
-fn local(class: &Class, settings: &Settings) -> Result<HeaderConverter, Vec<Problem>> {
+fn local(class: &Class, settings: &Settings, is_key: bool) -> Result<HeaderConverter, Vec<Problem>> {
     let local: Box<dyn Local> = match class.build {
         Build::Plain(kind) => Box::new(Plain::new(kind(), settings)),
-        Build::Json => Box::new(JsonConverter::new(settings).map_err(|problem| vec![problem])?),
+        Build::Json => Box::new(JsonConverter::new(settings, is_key).map_err(|problem| vec![problem])?),
         _ => Box::new(plain::Guessing),
     };
     Ok(HeaderConverter { local, distortions: Distortions::default() })
@@ -133,7 +133,7 @@ pub fn converter(class: &str, settings: &Settings, is_key: bool) -> Result<Box<d
     let class = checked(class, CONVERTERS, settings)?;
     match class.build {
         Build::Registry(format) => Ok(Box::new(RegistryConverter::new(format, settings, is_key)?)),
-        _ => Ok(Box::new(local(class, settings)?)),
+        _ => Ok(Box::new(local(class, settings, is_key)?)),
     }
 }
 
@@ -144,7 +144,7 @@ pub struct HeaderConverter {
 
 impl HeaderConverter {
     pub fn new(class: &str, settings: &Settings) -> Result<Self, Vec<Problem>> {
-        local(checked(class, HEADER_CONVERTERS, settings)?, settings)
+        local(checked(class, HEADER_CONVERTERS, settings)?, settings, false)
     }
 
     pub fn encode(&mut self, data: &Data) -> Result<Option<Bytes>, DataError> {

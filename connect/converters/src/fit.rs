@@ -1,11 +1,11 @@
 //! Fits a value into a registered schema, which with `use.latest.version` is not the value's own.
 
 use crate::{avro, bad, names};
-use klamm_connect_core::{DataError, Distortion, Distortions, Kind, Schema, Value, java};
+use klamm_connect_core::{DataError, Defaults, Distortion, Distortions, Kind, Schema, Value, java};
 use klamm_registry_formats::json::exact_float;
 
-/// Finds the value for the field `at` of the registered schema. With `defaults`, its own default replaces null.
-pub fn field<'a>(whole: &'a Value, at: usize, name: &str, defaults: bool) -> Option<&'a Value> {
+/// Finds the value for the field `at` of the registered schema.
+pub fn field<'a>(whole: &'a Value, at: usize, name: &str, defaults: Defaults) -> Option<&'a Value> {
     let Value::Struct(members) = whole else { return whole.field(name) };
     let fields = members.schema.fields();
     let at = match fields.get(at) {
@@ -17,7 +17,7 @@ pub fn field<'a>(whole: &'a Value, at: usize, name: &str, defaults: bool) -> Opt
     };
 
     let value = members.values.get(at)?;
-    Some(if defaults { java::or_default(&fields[at].schema, value) } else { value })
+    Some(defaults.apply(&fields[at].schema, value))
 }
 
 /// Refuses a member of plain JSON that would be dropped. The fields of a struct may be, as with Confluent's converters.

@@ -71,7 +71,7 @@ pub const ACCEPTED_CHANGES: Key = Key::new(
     "klamm.accept.changed.values",
     Type::List,
     "",
-    "The [causes](converters.md#changed-values) for which converters and SMTs may change values without a report.",
+    "The [causes](converters.md#changed-values) for which the connector may deliver a changed value.",
 );
 pub const RUNS_IN_DRILL: Key = Key::new(
     "klamm.run.in.drill",

@@ -29,6 +29,13 @@ pub struct DatePattern {
     is_joda: bool,
 }
 
+/// The milliseconds of a text.
+pub struct Reading {
+    pub java: i64,
+    /// As a person reads it, for whom `.5` is half a second. `None` if the text is no time of this pattern.
+    pub meant: Option<i64>,
+}
+
 #[derive(Clone, Copy, Debug)]
 enum Part {
     Literal(char),
@@ -131,26 +138,35 @@ impl DatePattern {
 
     /// Reads a time, in UTC unless it has an offset. As in Java, text may follow, and 13 is next year's January.
     pub fn parse(&self, text: &str) -> Result<i64, DataError> {
-        self.parse_checked(text).map(|(millis, _)| millis)
+        self.parse_checked(text).map(|reading| reading.java)
     }
 
-    /// Also returns true if a person would read the text as another time.
-    pub fn parse_checked(&self, text: &str) -> Result<(i64, bool), DataError> {
+    pub fn parse_checked(&self, text: &str) -> Result<Reading, DataError> {
         self.read(text).ok_or_else(|| DataError("a text does not match the pattern of dates".to_owned()))
     }
 
-    /// True if the milliseconds are printed so that they look like another fraction, such as `.000123`.
+    /// Prints `SSSSSS` as the fraction of a second. Java prints milliseconds there, as in `.000123`. Returns `None` for
+    /// a pattern without such a part.
     #[must_use]
-    pub fn misprints(&self, millis: i64) -> bool {
-        millis % 1000 != 0 && self.parts.iter().any(|part| matches!(part, Part::Field('S', 4..)))
+    pub fn with_fraction(&self, nanos_of_second: u32) -> Option<Self> {
+        let is_long = |part: &Part| matches!(part, Part::Field('S', 4..));
+        let expand = |part: &Part| match *part {
+            Part::Field('S', count @ 4..) => {
+                let digits = format!("{nanos_of_second:09}");
+                format!("{digits:0<count$.count$}").chars().map(Part::Literal).collect()
+            }
+            other => vec![other],
+        };
+        let parts = self.parts.iter().any(is_long).then(|| self.parts.iter().flat_map(expand).collect())?;
+        Some(Self { parts, ..*self })
     }
 
     fn has_any(&self, letters: &str) -> bool {
         self.parts.iter().any(|part| matches!(part, Part::Field(letter, _) if letters.contains(*letter)))
     }
 
-    fn read(&self, mut rest: &str) -> Option<(i64, bool)> {
-        let mut is_misread = false;
+    fn read(&self, mut rest: &str) -> Option<Reading> {
+        let mut correction = 0;
         let (mut year, mut month, mut day, mut millis) = (1970, 1, 1, 0);
         let has_day_hour = self.has_any("Hk");
         for (at, part) in self.parts.iter().enumerate() {
@@ -185,12 +201,15 @@ impl DatePattern {
                         'H' | 'K' => millis += number * 3_600_000,
                         'k' => millis += number % 24 * 3_600_000,
                         // Without AM or PM, noon becomes midnight.
-                        'h' if number == 12 => is_misread |= !self.has_any("a"),
+                        'h' if number == 12 => correction += if self.has_any("a") { 0 } else { 43_200_000 },
                         'h' => millis += number * 3_600_000,
                         'm' => millis += number * 60_000,
                         's' => millis += number * 1000,
                         'S' => {
-                            is_misread |= number != 0 && !(count.min(3)..=3).contains(&(before - rest.len()));
+                            let digits = before - rest.len();
+                            if !(count.min(3)..=3).contains(&digits) {
+                                correction += number * 1000 / 10_i64.pow(digits as u32) - number;
+                            }
                             millis += number;
                         }
                         _ => {}
@@ -198,8 +217,10 @@ impl DatePattern {
                 }
             }
         }
-        // A pattern without seconds leaves the rest out on purpose.
-        is_misread |= self.has_any("s") && rest.contains(|letter: char| matches!(letter, '1'..='9'));
+        // A pattern leaves out a fraction on purpose, and without seconds all the rest.
+        let rest =
+            rest.trim_start_matches(['.', ',']).trim_start_matches(|letter: char| letter.is_ascii_digit());
+        let mut is_misread = self.has_any("s") && rest.contains(|letter: char| matches!(letter, '1'..='9'));
         is_misread |= !(1..=12).contains(&month);
 
         let year = year + (month - 1).div_euclid(12);
@@ -208,7 +229,8 @@ impl DatePattern {
         let exact = i8::try_from(day).ok().and_then(|day| self.calendar().days(year, month, day));
         let days = exact.unwrap_or(self.calendar().days(year, month, 1)? + day - 1);
         is_misread |= exact.is_none() && !self.has_any("D");
-        Some((days.checked_mul(DAY_MILLIS)?.checked_add(millis)?, is_misread))
+        let java = days.checked_mul(DAY_MILLIS)?.checked_add(millis)?;
+        Some(Reading { java, meant: java.checked_add(correction).filter(|_| !is_misread) })
     }
 }
 

@@ -1,74 +1,98 @@
-//! The values that a converter or an SMT changes although no setting asks for it, as Java's classes do.
+//! The ways in which Java's classes change a value although no setting asks for it. Here each needs consent.
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+use crate::{DataError, Settings, common};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Distortion {
-    SubMillisecond,
     MisreadTime,
     UndeclaredField,
     InexactFloat,
     Overflow,
     ReplacedCharacter,
     NullAsZero,
+    Rounded,
+    OtherRow,
 }
 
 impl Distortion {
-    pub const ALL: [Self; 7] = [
-        Self::SubMillisecond,
+    pub const ALL: [Self; 8] = [
         Self::MisreadTime,
         Self::UndeclaredField,
         Self::InexactFloat,
         Self::Overflow,
         Self::ReplacedCharacter,
         Self::NullAsZero,
+        Self::Rounded,
+        Self::OtherRow,
     ];
 
-    /// The name in metrics, and in `klamm.accept.changed.values`.
+    /// The name in metrics, in headers, and in `klamm.accept.changed.values`.
     #[must_use]
     pub fn cause(self) -> &'static str {
         match self {
-            Self::SubMillisecond => "sub-millisecond",
             Self::MisreadTime => "misread-time",
             Self::UndeclaredField => "undeclared-field",
             Self::InexactFloat => "inexact-float",
             Self::Overflow => "overflow",
             Self::ReplacedCharacter => "replaced-character",
             Self::NullAsZero => "null-as-zero",
+            Self::Rounded => "rounded",
+            Self::OtherRow => "other-row",
         }
     }
 
     #[must_use]
     pub fn remedy(self) -> &'static str {
         match self {
-            Self::SubMillisecond => {
-                "Connect's times have only milliseconds. Keep the field as a number or a string, or add \
-                 sub-millisecond to klamm.accept.changed.values."
-            }
             Self::MisreadTime => {
-                "The format of TimestampConverter does not fit the text. S counts milliseconds, so .123456 is two \
-                 minutes; hh reads 12 as 0; text after the format is ignored; and 30 February is in March. Correct \
-                 the format, keep the field as a string, or add misread-time to klamm.accept.changed.values."
+                "The text does not fit the format of TimestampConverter, or its date does not exist. Correct the \
+                 format, keep the field as a string, or add misread-time to klamm.accept.changed.values."
             }
             Self::UndeclaredField => {
-                "The converter drops fields that the schema does not list. Add them to the schema, or add \
-                 undeclared-field to klamm.accept.changed.values."
+                "The converter's schema does not list the field. Add it to the schema, or add undeclared-field to \
+                 klamm.accept.changed.values."
             }
             Self::InexactFloat => {
-                "The numbers have more digits than a float holds. Use a decimal or a string, or add inexact-float \
-                 to klamm.accept.changed.values."
+                "The number has more digits than a float holds. Use a decimal or a string, or add inexact-float to \
+                 klamm.accept.changed.values."
             }
             Self::Overflow => {
-                "The values do not fit the type of the converter or of Cast, and became other ones. Use a wider \
-                 type or a string, or add overflow to klamm.accept.changed.values."
+                "The value is outside of the field's type. Use a wider type or a string, or add overflow to \
+                 klamm.accept.changed.values."
             }
             Self::ReplacedCharacter => {
-                "The text does not fit the converter's encoding, and got replacement characters. Correct the \
-                 encoding, send bytes, or add replaced-character to klamm.accept.changed.values."
+                "The text does not fit the converter's encoding. Correct the encoding, send bytes, or add \
+                 replaced-character to klamm.accept.changed.values."
             }
             Self::NullAsZero => {
-                "Protobuf readers get 0 or an empty value instead of null. Set \
-                 value.converter.optional.for.nullables=true to keep null, or to false to accept this."
+                "The Protobuf field has 0 or an empty value instead of null. Make it optional, use another format, \
+                 or add null-as-zero to klamm.accept.changed.values."
+            }
+            Self::Rounded => {
+                "The column cannot hold all digits. Widen it, or add rounded to klamm.accept.changed.values."
+            }
+            Self::OtherRow => {
+                "An upsert must find its row by its own key. Correct the table's unique keys or pk.fields, delete a \
+                 stale row, or add other-row to klamm.accept.changed.values."
             }
         }
+    }
+
+    /// The path of a whole key or value is empty.
+    #[must_use]
+    pub fn refusal(self, path: &str) -> DataError {
+        let field = if path.is_empty() { String::new() } else { format!("field {path}: ") };
+        DataError(format!("{field}it would not arrive exactly. {}", self.remedy()))
+    }
+
+    #[must_use]
+    pub fn is_accepted(self, connector: &Settings) -> bool {
+        connector.list(&common::ACCEPTED_CHANGES).contains(&self.cause())
+    }
+
+    #[must_use]
+    pub fn accepted(connector: &Settings) -> Vec<Self> {
+        Self::ALL.into_iter().filter(|one| one.is_accepted(connector)).collect()
     }
 }
 

@@ -1,6 +1,6 @@
 //! Values as Java prints and stores them.
 
-use crate::{DataError, Schema, Struct, Value, dates::DatePattern};
+use crate::{DataError, Struct, Value, dates::DatePattern};
 use base64::{Engine, prelude::BASE64_STANDARD};
 use bigdecimal::{BigDecimal, num_bigint::BigInt};
 use jiff::tz::TimeZone;
@@ -74,12 +74,6 @@ pub fn millis(value: &Value) -> Option<i64> {
         Value::Timestamp(millis) => Some(*millis),
         _ => None,
     }
-}
-
-/// `Struct.get`: the default stands for null.
-#[must_use]
-pub fn or_default<'a>(schema: &'a Schema, value: &'a Value) -> &'a Value {
-    schema.default.as_ref().filter(|_| value.is_null()).unwrap_or(value)
 }
 
 /// `toString` in UTC. Bytes are in base64, where Java prints their address.

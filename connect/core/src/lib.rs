@@ -5,6 +5,7 @@
 pub mod calendar;
 pub mod common;
 pub mod dates;
+mod defaults;
 mod distortion;
 pub mod evolution;
 pub mod file;
@@ -21,6 +22,7 @@ mod typed;
 mod value;
 mod worker_file;
 
+pub use defaults::Defaults;
 pub use distortion::{Distortion, Distortions};
 pub use record::{Header, Record};
 pub use schema::{Field, Kind, Logical, Schema, SchemaRef};

@@ -27,9 +27,7 @@ pub fn print(value: &Value) -> String {
             object(entries.iter().map(|(key, one)| [inner(key), inner(one)].join(":")).collect())
         }
         (Value::Struct(fields), _) => {
-            let members = fields.iter().map(|(field, one)| {
-                [quoted(&field.name), inner(java::or_default(&field.schema, one))].join(":")
-            });
+            let members = fields.iter().map(|(field, one)| [quoted(&field.name), inner(one)].join(":"));
             object(members.collect())
         }
         _ => java::text(value),

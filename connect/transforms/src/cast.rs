@@ -3,12 +3,11 @@
 use crate::{
     Built,
     fields::{Fields, structure},
-    parts::{DEFAULTS, Schemas, Side, some_names},
+    parts::{DEFAULTS, Findings, Schemas, Side, some_names},
 };
 use bigdecimal::{BigDecimal, ToPrimitive, num_bigint::BigInt};
 use klamm_connect_core::{
-    Data, DataError, Distortion, Distortions, Field, Key, Kind, Problem, Schema, Settings, Type, Value, java,
-    literal,
+    Data, DataError, Distortion, Field, Key, Kind, Problem, Schema, Settings, Type, Value, java, literal,
 };
 
 const SPEC: Key =
@@ -17,7 +16,7 @@ pub const KEYS: &[Key] = &[SPEC, DEFAULTS];
 
 pub fn build(settings: &Settings, side: Side) -> Built {
     let (spec, defaults, mut schemas) =
-        (some_names(settings, &SPEC)?, settings.flag(&DEFAULTS), Schemas::default());
+        (some_names(settings, &SPEC)?, side.defaults(settings), Schemas::default());
     if let [whole] = &spec[..]
         && !whole.contains(':')
     {
@@ -28,7 +27,7 @@ pub fn build(settings: &Settings, side: Side) -> Built {
             }
 
             let schema = data.schema.map(|old| schemas.get(&old, || cast_schema(&old, &kind))).transpose()?;
-            Ok(Data { schema, value: cast_checked(data.value, &kind, found)? })
+            Ok(Data { schema, value: cast_checked(data.value, &kind, "", found)? })
         });
     }
     let pair = |pair: &String| {
@@ -44,7 +43,7 @@ pub fn build(settings: &Settings, side: Side) -> Built {
 
         let mut fields = Fields::of(data, defaults)?;
         for (name, kind) in &casts {
-            found.within(name, |found| fields.change(name, |value| cast_checked(value, kind, found)))?;
+            fields.change(name, |value| cast_checked(value, kind, name, found))?;
         }
         let field = |field: &Field| match casts.get(&field.name) {
             Some(kind) => {
@@ -85,25 +84,38 @@ fn cast_schema(old: &Schema, kind: &Kind) -> Result<Schema, DataError> {
     Ok(Schema { default, ..Schema::of(kind.clone()).optional(old.optional) })
 }
 
-/// A cast asks for the loss of a fraction, but not for another whole number.
-fn cast_checked(value: Value, kind: &Kind, found: &mut Distortions) -> Result<Value, DataError> {
+/// A cast asks for the loss of a fraction and for the precision of a float, but not for another whole number.
+fn cast_checked(
+    value: Value,
+    kind: &Kind,
+    field: &str,
+    found: &mut Findings<'_>,
+) -> Result<Value, DataError> {
     if let (Value::String(text), Kind::Boolean) = (&value, kind) {
-        let is_understood =
-            ["true", "false", "f", "no", "n", "0"].iter().any(|word| text.eq_ignore_ascii_case(word));
-        found.add_if(!is_understood, Distortion::Overflow);
+        let is_any = |words: [&str; 5]| words.iter().any(|word| text.eq_ignore_ascii_case(word));
+        let is_true = is_any(["true", "t", "yes", "y", "1"]);
+        found.add_if(!is_true && !is_any(["false", "f", "no", "n", "0"]), Distortion::Overflow, field);
+        return Ok(found.choose(Value::Boolean(is_true), cast(value, kind)?, Distortion::Overflow, field));
     }
 
-    let before = whole_part(&value);
-    let was_float = matches!(value, Value::Float32(_) | Value::Float64(_));
+    let (before, was_infinite) = (whole_part(&value), is_infinite(&value));
     let result = cast(value, kind)?;
-
-    let differs = before.zip(whole_part(&result)).is_some_and(|(before, after)| before != after);
-    match kind {
-        Kind::Float32 | Kind::Float64 => found.add_if(differs && !was_float, Distortion::InexactFloat),
-        Kind::String => {}
-        _ => found.add_if(differs, Distortion::Overflow),
-    }
+    let overflows = match kind {
+        Kind::Float32 | Kind::Float64 => is_infinite(&result) && !was_infinite,
+        Kind::String => false,
+        _ => before.zip(whole_part(&result)).is_some_and(|(before, after)| before != after),
+    };
+    found.add_if(overflows, Distortion::Overflow, field);
     Ok(result)
+}
+
+fn is_infinite(value: &Value) -> bool {
+    match value {
+        Value::Float32(number) => number.is_infinite(),
+        Value::Float64(number) => number.is_infinite(),
+        Value::String(text) => text.ends_with("Infinity"),
+        _ => false,
+    }
 }
 
 /// NaN and numbers beyond 128 bits give one that no integer of Connect has.

@@ -2,7 +2,7 @@
 
 use crate::{Class, PREDICATES, Step, StepContext, TRANSFORMATIONS, outbox, parts::Side, unwrap};
 use klamm_connect_core::{
-    Data, DataError, Distortions, Key, Problem, Record, Settings, Severity, Type, Value, common,
+    Data, DataError, Distortion, Distortions, Key, Problem, Record, Settings, Severity, Type, Value, common,
     misspelled_class, nearest, resolve_class, unknown_settings,
 };
 use std::sync::Arc;
@@ -87,7 +87,8 @@ impl Chain {
         if problems.iter().any(|problem| problem.severity == Severity::Error) {
             return Err(problems);
         }
-        Ok(Self { links, warnings: problems, dropped: None, context: StepContext::default() })
+        let context = StepContext { accepted: Distortion::accepted(connector), ..StepContext::default() };
+        Ok(Self { links, warnings: problems, dropped: None, context })
     }
 
     #[must_use]
@@ -120,14 +121,15 @@ impl Chain {
         self.dropped
     }
 
-    /// Returns those of the last record.
-    pub fn take_distortions(&mut self) -> Distortions {
-        std::mem::take(&mut self.context.distortions)
+    /// Returns those of the last record: of its key, and of its value.
+    pub fn take_distortions(&mut self) -> [Distortions; 2] {
+        [&mut self.context.of_key, &mut self.context.of_value].map(std::mem::take)
     }
 
     /// Only the record of a sink has an offset. Returns nothing for a record that is filtered out.
     pub fn apply(&mut self, mut record: Record, offset: Option<i64>) -> Result<Option<Record>, Failure> {
-        self.context = StepContext { offset, ..StepContext::default() };
+        let accepted = std::mem::take(&mut self.context.accepted);
+        self.context = StepContext { offset, accepted, ..StepContext::default() };
 
         for Link { class, step, condition, drops } in &mut self.links {
             let failure = |error| Failure { class, error };

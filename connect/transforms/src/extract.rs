@@ -5,7 +5,7 @@ use crate::{
     fields::{Fields, field, structure},
     parts::{DEFAULTS, Schemas, Side, some_names},
 };
-use klamm_connect_core::{Data, DataError, Key, Kind, Problem, Schema, Settings, Type, Value};
+use klamm_connect_core::{Data, DataError, Defaults, Key, Kind, Problem, Schema, Settings, Type, Value};
 
 const FIELD: Key = Key::required("field", Type::String, "It names the field that replaces the whole.");
 const SYNTAX: Key = Key::new(
@@ -17,7 +17,7 @@ const SYNTAX: Key = Key::new(
 pub const EXTRACT: &[Key] = &[FIELD, SYNTAX, DEFAULTS];
 
 pub fn extract(settings: &Settings, side: Side) -> Built {
-    let (text, defaults) = (settings.text(&FIELD), settings.flag(&DEFAULTS));
+    let (text, defaults) = (settings.text(&FIELD), side.defaults(settings));
     let path = if settings.choice(&SYNTAX) == "V2" { steps(text) } else { Some(vec![text.to_owned()]) };
     let path = path.ok_or_else(|| Problem::error(FIELD.name, "has a backtick that is not closed"))?;
     side.step(move |data| {
@@ -29,7 +29,11 @@ pub fn extract(settings: &Settings, side: Side) -> Built {
                 .transpose()?;
             let value = match data.value {
                 Value::Null => Value::Null,
-                _ => Fields::of(data, defaults || at + 1 < path.len())?.get(name),
+                // Java applies the setting only to the last step.
+                _ if defaults == Defaults::Never && at + 1 < path.len() => {
+                    Fields::of(data, Defaults::Always)?.get(name)
+                }
+                _ => Fields::of(data, defaults)?.get(name),
             };
             Ok(Data { schema, value })
         })
@@ -61,8 +65,12 @@ pub const TO_KEY: &[Key] = &[FIELDS, DEFAULTS];
 
 pub fn to_key(settings: &Settings, _: Side) -> Built {
     let (names, defaults, mut schemas) =
-        (some_names(settings, &FIELDS)?, settings.flag(&DEFAULTS), Schemas::default());
-    Ok(Box::new(move |record, _| {
+        (some_names(settings, &FIELDS)?, Side::Key.defaults(settings), Schemas::default());
+    Ok(Box::new(move |record, context| {
+        // A corrected field would give the key other bytes than Java's, and a distorted one is another row's key.
+        let found = context.corrected.0.iter().chain(&context.of_value.0);
+        context.of_key.0.extend(found.filter(|(_, field)| names.contains(field)).cloned());
+
         let all = Fields::of(record.value.clone(), defaults)?;
         let values = names.iter().map(|name| (name.clone(), all.get(name))).collect();
         record.key = Fields { values, ..all }.finish(|old| {

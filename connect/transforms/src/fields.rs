@@ -1,6 +1,6 @@
 //! The fields of a struct, or of a map without a schema.
 
-use klamm_connect_core::{Data, DataError, Field, Kind, Schema, SchemaRef, Struct, Value};
+use klamm_connect_core::{Data, DataError, Defaults, Field, Kind, Schema, SchemaRef, Struct, Value};
 
 #[derive(Default)]
 pub struct Fields {
@@ -9,12 +9,11 @@ pub struct Fields {
 }
 
 impl Fields {
-    /// With `defaults`, the default of a field replaces null.
-    pub fn of(data: Data, defaults: bool) -> Result<Self, DataError> {
+    pub fn of(data: Data, defaults: Defaults) -> Result<Self, DataError> {
         match (data.schema, data.value) {
             (Some(_), Value::Struct(Struct { schema, values })) => {
                 let named = schema.fields().iter().zip(values).map(|(field, value)| {
-                    let default = field.schema.default.as_ref().filter(|_| defaults && value.is_null());
+                    let default = defaults.for_null(&field.schema).filter(|_| value.is_null());
                     (field.name.clone(), default.cloned().unwrap_or(value))
                 });
                 Ok(Self { values: named.collect(), schema: Some(schema) })

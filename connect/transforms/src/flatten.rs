@@ -3,22 +3,21 @@
 use crate::{
     Built,
     fields::{Fields, structure},
-    parts::{Schemas, Side},
+    parts::{DEFAULTS, Schemas, Side},
 };
-use klamm_connect_core::{
-    Data, DataError, Field, Key, Kind, Schema, Settings, Type, Value, java::or_default,
-};
+use klamm_connect_core::{Data, DataError, Defaults, Field, Key, Kind, Schema, Settings, Type, Value};
 
 const DELIMITER: Key =
     Key::new("delimiter", Type::String, ".", "It stands between the names of nested fields.");
-pub const KEYS: &[Key] = &[DELIMITER];
+pub const KEYS: &[Key] = &[DELIMITER, DEFAULTS];
 
 pub fn build(settings: &Settings, side: Side) -> Built {
     let (delimiter, mut schemas) = (Delimiter(settings.text(&DELIMITER).to_owned()), Schemas::default());
+    let defaults = side.defaults(settings);
     side.unless_null(move |data| {
         let mut flat = Fields { schema: data.schema.clone(), values: Vec::new() };
         match (&data.schema, &data.value) {
-            (Some(schema), Value::Struct(_)) => delimiter.values(schema, &data.value, &mut flat),
+            (Some(schema), Value::Struct(_)) => delimiter.values(schema, &data.value, defaults, &mut flat),
             _ => delimiter.entries(data, "", &mut flat)?,
         }
         flat.finish(|old| {
@@ -39,7 +38,7 @@ impl Delimiter {
     }
 
     fn entries(&self, map: Data, prefix: &str, flat: &mut Fields) -> Result<(), DataError> {
-        for (name, value) in Fields::of(map, true)?.values {
+        for (name, value) in Fields::of(map, Defaults::Never)?.values {
             match value {
                 Value::Map(_) => self.entries(Data::schemaless(value), &self.join(prefix, &name), flat)?,
                 _ => flat.put(&self.join(prefix, &name), value),
@@ -48,11 +47,14 @@ impl Delimiter {
         Ok(())
     }
 
-    fn values(&self, schema: &Schema, whole: &Value, flat: &mut Fields) {
+    fn values(&self, schema: &Schema, whole: &Value, defaults: Defaults, flat: &mut Fields) {
         for (at, field) in schema.fields().iter().enumerate() {
             let value = if let Value::Struct(whole) = whole { whole.values.get(at) } else { None };
-            match (&field.schema.kind, value.map_or(&Value::Null, |value| or_default(&field.schema, value))) {
-                (Kind::Struct(_), value) => self.values(&field.schema, value, flat),
+            match (
+                &field.schema.kind,
+                value.map_or(&Value::Null, |value| defaults.apply(&field.schema, value)),
+            ) {
+                (Kind::Struct(_), value) => self.values(&field.schema, value, defaults, flat),
                 (_, value) => flat.values.push((String::new(), value.clone())),
             }
         }

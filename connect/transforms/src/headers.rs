@@ -41,7 +41,7 @@ pub fn from(settings: &Settings, side: Side) -> Built {
         return Err(Problem::error(HEADERS.name, "must have as many names as fields has"));
     }
     let (moves, defaults, mut schemas) =
-        (settings.choice(&OPERATION) == "move", settings.flag(&DEFAULTS), Schemas::default());
+        (settings.choice(&OPERATION) == "move", side.defaults(settings), Schemas::default());
     Ok(Box::new(move |record, _| {
         let mut fields = Fields::of(side.of(record).clone(), defaults)?;
         for (name, header) in names.iter().zip(&headers) {

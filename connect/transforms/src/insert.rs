@@ -54,7 +54,7 @@ pub fn insert(settings: &Settings, side: Side) -> Built {
         return Err(Problem::error(VALUE.name, "is missing, and static.field needs it"));
     }
     let (text, defaults, mut schemas) =
-        (settings.text(&VALUE).to_owned(), settings.flag(&DEFAULTS), Schemas::default());
+        (settings.text(&VALUE).to_owned(), side.defaults(settings), Schemas::default());
     let needs_offset = settings.get(&OFFSET).is_some();
     Ok(Box::new(move |record, context| {
         let offset = context.offset;

@@ -23,7 +23,7 @@ pub use chain::{Chain, Dropped, Failure, missing_classes};
 pub use course::Course;
 pub use predicates::PREDICATES;
 
-use klamm_connect_core::{DataError, Distortions, Key, Problem, Record, Settings};
+use klamm_connect_core::{DataError, Distortion, Distortions, Key, Problem, Record, Settings};
 
 /// Changes a record, and says whether it stays.
 type Step = Box<dyn FnMut(&mut Record, &mut StepContext) -> Result<bool, DataError> + Send>;
@@ -34,7 +34,11 @@ type Built = Result<Step, Problem>;
 struct StepContext {
     /// Only the record of a sink has one.
     offset: Option<i64>,
-    distortions: Distortions,
+    accepted: Vec<Distortion>,
+    of_key: Distortions,
+    of_value: Distortions,
+    /// The fields of the value that are right here, and wrong in Java.
+    corrected: Distortions,
 }
 
 pub struct Class {

@@ -14,7 +14,7 @@ const REPLACEMENT: Key =
 pub const KEYS: &[Key] = &[FIELDS, REPLACEMENT, DEFAULTS];
 
 pub fn build(settings: &Settings, side: Side) -> Built {
-    let (names, defaults) = (some_names(settings, &FIELDS)?, settings.flag(&DEFAULTS));
+    let (names, defaults) = (some_names(settings, &FIELDS)?, side.defaults(settings));
     let replacement = settings.get(&REPLACEMENT).map(str::to_owned);
     side.step(move |data| {
         let mut fields = Fields::of(data, defaults)?;

@@ -1,11 +1,10 @@
 //! The shared parts of the transformations.
 
-use crate::Built;
-use klamm_connect_core::{Data, DataError, Distortions, Key, Problem, Record, SchemaRef, Settings, Type};
+use crate::{Built, StepContext};
+use klamm_connect_core::{Data, DataError, Defaults, Distortion, Key, Problem, Record, SchemaRef, Settings};
 use std::sync::Arc;
 
-pub const DEFAULTS: Key =
-    Key::new("replace.null.with.default", Type::Boolean, "true", "The default of a field stands for null.");
+pub const DEFAULTS: Key = Defaults::KEY;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Side {
@@ -14,6 +13,10 @@ pub enum Side {
 }
 
 impl Side {
+    pub fn defaults(self, settings: &Settings) -> Defaults {
+        Defaults::of(settings, self == Self::Key)
+    }
+
     pub fn of(self, record: &mut Record) -> &mut Data {
         if self == Self::Key { &mut record.key } else { &mut record.value }
     }
@@ -26,11 +29,11 @@ impl Side {
     /// The same, for a change that can distort values.
     pub fn lossy_step(
         self,
-        mut change: impl FnMut(Data, &mut Distortions) -> Result<Data, DataError> + Send + 'static,
+        mut change: impl FnMut(Data, &mut Findings<'_>) -> Result<Data, DataError> + Send + 'static,
     ) -> Built {
         Ok(Box::new(move |record, context| {
             let data = self.of(record);
-            *data = change(std::mem::take(data), &mut context.distortions)?;
+            *data = change(std::mem::take(data), &mut Findings { side: self, context })?;
             Ok(true)
         }))
     }
@@ -41,6 +44,33 @@ impl Side {
         mut change: impl FnMut(Data) -> Result<Data, DataError> + Send + 'static,
     ) -> Built {
         self.step(move |data| if data.value.is_null() { Ok(data) } else { change(data) })
+    }
+}
+
+/// Where a step notes the values that Java's conversion gets wrong.
+pub struct Findings<'a> {
+    side: Side,
+    context: &'a mut StepContext,
+}
+
+impl Findings<'_> {
+    pub fn add_if(&mut self, is_changed: bool, distortion: Distortion, field: &str) {
+        match self.side {
+            _ if !is_changed => {}
+            Side::Key => self.context.of_key.add(distortion, field),
+            Side::Value => self.context.of_value.add(distortion, field),
+        }
+    }
+
+    /// Chooses the right result, unless the user has accepted Java's. A key must keep its bytes, so it gets Java's,
+    /// as a distortion.
+    pub fn choose<T: PartialEq>(&mut self, right: T, java: T, distortion: Distortion, field: &str) -> T {
+        if right == java || self.side == Side::Key || self.context.accepted.contains(&distortion) {
+            self.add_if(right != java, distortion, field);
+            return java;
+        }
+        self.context.corrected.add(distortion, field);
+        right
     }
 }
 

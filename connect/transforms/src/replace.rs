@@ -33,7 +33,7 @@ pub fn replace(settings: &Settings, side: Side) -> Built {
         let stays = !exclude.contains(name) && (include.is_empty() || include.contains(name));
         stays.then(|| renames.get(name).unwrap_or(name).clone())
     };
-    let (defaults, mut schemas) = (settings.flag(&DEFAULTS), Schemas::default());
+    let (defaults, mut schemas) = (side.defaults(settings), Schemas::default());
     side.unless_null(move |data| {
         let Fields { schema, values } = Fields::of(data, defaults)?;
         let mut kept = Fields { schema, values: Vec::new() };
@@ -60,7 +60,7 @@ pub fn metadata(settings: &Settings, side: Side) -> Built {
     if name.is_none() && version.is_none() {
         return Err(Problem::error(NAME.name, "is missing, and so is schema.version"));
     }
-    let (defaults, mut schemas) = (settings.flag(&DEFAULTS), Schemas::default());
+    let (defaults, mut schemas) = (side.defaults(settings), Schemas::default());
     side.step(move |data| {
         let Some(old) = &data.schema else {
             return if data.value.is_null() {

@@ -3,13 +3,12 @@
 use crate::{
     Built,
     fields::{Fields, structure},
-    parts::{DEFAULTS, Schemas, Side},
+    parts::{DEFAULTS, Findings, Schemas, Side},
 };
 use jiff::tz::TimeZone;
 use klamm_connect_core::{
-    Data, DataError, Distortion, Distortions, Field, Key, Kind, Logical, Problem, Schema, Settings, Type,
-    Value,
-    dates::DatePattern,
+    Data, DataError, Distortion, Field, Key, Kind, Logical, Problem, Schema, Settings, Type, Value,
+    dates::{DatePattern, Reading},
     java::{self, DAY_MILLIS},
 };
 
@@ -49,7 +48,7 @@ pub fn build(settings: &Settings, side: Side) -> Built {
         return Err(Problem::error(FORMAT.name, "is missing, and target.type=string needs it"));
     }
     let (name, defaults, mut schemas) =
-        (settings.text(&FIELD).to_owned(), settings.flag(&DEFAULTS), Schemas::default());
+        (settings.text(&FIELD).to_owned(), side.defaults(settings), Schemas::default());
     side.lossy_step(move |data, found| {
         let field = |field: &Field| match field.name == name {
             true => Field { name: name.clone(), schema: conversion.schema(&field.schema).shared() },
@@ -61,10 +60,10 @@ pub fn build(settings: &Settings, side: Side) -> Built {
         };
         if name.is_empty() || data.value.is_null() {
             let schema = data.schema.map(|old| schemas.get(&old, || schema(&old))).transpose()?;
-            return Ok(Data { schema, value: conversion.convert(data.value, found)? });
+            return Ok(Data { schema, value: conversion.convert(data.value, "", found)? });
         }
         let mut fields = Fields::of(data, defaults)?;
-        found.within(&name, |found| fields.change(&name, |value| conversion.convert(value, found)))?;
+        fields.change(&name, |value| conversion.convert(value, &name, found))?;
         fields.finish(|old| schemas.get(old, || schema(old)))
     })
 }
@@ -81,7 +80,7 @@ impl Conversion {
         schema.optional(old.optional)
     }
 
-    fn convert(&self, value: Value, found: &mut Distortions) -> Result<Value, DataError> {
+    fn convert(&self, value: Value, field: &str, found: &mut Findings<'_>) -> Result<Value, DataError> {
         let pattern =
             || self.pattern.as_ref().ok_or_else(|| DataError("a string needs the setting format".to_owned()));
         let rescale = |number: i64, from: i128, to: i128| {
@@ -90,30 +89,35 @@ impl Conversion {
         let millis = match &value {
             Value::Null => return Ok(value),
             Value::String(text) => {
-                let (millis, is_misread) = pattern()?.parse_checked(text)?;
-                found.add_if(is_misread, Distortion::MisreadTime);
-                millis
+                let Reading { java, meant } = pattern()?.parse_checked(text)?;
+                found.add_if(meant.is_none(), Distortion::MisreadTime, field);
+                found.choose(meant.unwrap_or(java), java, Distortion::MisreadTime, field)
             }
-            Value::Int64(number) => {
-                // A date or a format says which parts the user wants.
-                let has_rest = i128::from(*number) * self.unit_nanos % 1_000_000 != 0;
-                found.add_if(
-                    has_rest && !matches!(self.target, "Date" | "string"),
-                    Distortion::SubMillisecond,
-                );
-                rescale(*number, self.unit_nanos, 1_000_000)
-            }
+            Value::Int64(number) => rescale(*number, self.unit_nanos, 1_000_000),
             _ => java::millis(&value)
                 .ok_or_else(|| DataError("a time is a string, an int64 or a date".to_owned()))?,
         };
         Ok(match self.target {
             "string" => {
-                found.add_if(pattern()?.misprints(millis), Distortion::MisreadTime);
-                Value::String(pattern()?.format(millis, &TimeZone::UTC)?)
+                let java = pattern()?.format(millis, &TimeZone::UTC)?;
+                let nanos = match value {
+                    Value::Int64(number) => i128::from(number) * self.unit_nanos,
+                    _ => i128::from(millis) * 1_000_000,
+                };
+                let Some(exact) = pattern()?.with_fraction(nanos.rem_euclid(1_000_000_000) as u32) else {
+                    return Ok(Value::String(java));
+                };
+                let right =
+                    exact.format(nanos.div_euclid(1_000_000).try_into().unwrap_or(millis), &TimeZone::UTC)?;
+                Value::String(found.choose(right, java, Distortion::MisreadTime, field))
             }
             "unix" => {
                 let number = rescale(millis, 1_000_000, self.unit_nanos);
-                found.add_if(number != millis && matches!(number, i64::MIN | i64::MAX), Distortion::Overflow);
+                found.add_if(
+                    number != millis && matches!(number, i64::MIN | i64::MAX),
+                    Distortion::Overflow,
+                    field,
+                );
                 Value::Int64(number)
             }
             "Date" => Value::Date(millis.div_euclid(DAY_MILLIS) as i32),

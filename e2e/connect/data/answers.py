@@ -9,6 +9,7 @@ from test_data import AVRO, JSON, JSON_SCHEMA, PROTOBUF, between, line
 
 CLASSES = {"AVRO": AVRO, "PROTOBUF": PROTOBUF, "JSON": JSON_SCHEMA}
 WRITTEN = {f"{kind}.{name}": rest for kind in CLASSES for name, *rest in mappings.written()}
+JAVA_DEFAULTS = {"ignore.default.for.nullables": "false", "optional.for.nullables": "false"}
 
 
 def table(name):
@@ -31,7 +32,8 @@ def register(cluster, subject, kind, text, references=()):
 
 def writing(cluster, case, topic, **more):
     own, of, value = WRITTEN[case]
-    settings = {f"out.{name}": text for name, text in own.items()} | {"in.replace.null.with.default": "false"} | more
+    settings = {f"out.{name}": text for name, text in (JAVA_DEFAULTS | own).items()}
+    settings |= {"in.replace.null.with.default": "false"} | more
     record = json.dumps({"schema": of, "payload": value}).encode()
     return line(between(JSON, CLASSES[format_of(case)], cluster, **settings), record, topic)
 
@@ -75,7 +77,8 @@ def read_all(cluster, convert, written, **more):
 
     lines = []
     for case, (own, record) in records.items():
-        settings = {f"in.{name}": text for name, text in own.items()} | {"out.replace.null.with.default": "false"}
+        settings = {f"in.{name}": text for name, text in (JAVA_DEFAULTS | own).items()}
+        settings["out.replace.null.with.default"] = "false"
         lines.append(line(between(CLASSES[format_of(case)], JSON, cluster, **settings, **more), record, f"read.{case}"))
     answers = dict.fromkeys(records)
     for case, answer in zip(records, convert(lines), strict=True):

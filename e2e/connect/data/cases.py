@@ -108,7 +108,9 @@ def transformation(r):
     ]
     name, own = r.choice([(name + r.choice(["$Key", "$Value"]), own) for name, own in sided] + whole)
     own |= {"type": f"org.apache.kafka.connect.transforms.{name}", "replace.null.with.default": flag(r)}
-    settings = {"transforms": "t"}
+    if name.startswith("Flatten"):
+        own["replace.null.with.default"] = "true"  # Java's class has no such setting
+    settings = {"transforms": "t", "klamm.accept.changed.values": "misread-time,overflow"}
     if r.random() < 0.2:
         name = r.choice(["HasHeaderKey", "RecordIsTombstone", "TopicNameMatches"])
         settings |= {"predicates": "p", "predicates.p.type": f"org.apache.kafka.connect.transforms.predicates.{name}"}

@@ -74,7 +74,7 @@ CASES = {
 
 
 def case(settings, value):
-    own = ROUTER | {"in": JSON, "out": JSON, "shows_place": "true"}
+    own = ROUTER | {"in": JSON, "out": JSON, "shows_place": "true", "transforms.t.replace.null.with.default": "true"}
     own |= {f"{side}.replace.null.with.default": "false" for side in ("in", "out")}
     own |= dict(f"transforms.t.{pair}".split("=") for pair in settings.split())
     return line(own, value and value.encode())

@@ -72,7 +72,7 @@ def summarize(answer):
 
 def observe(convert, settings):
     """Returns the lines of the table: settings, event, topic, added headers, key and value."""
-    common = UNWRAP | {"in": JSON, "out": JSON}
+    common = UNWRAP | {"in": JSON, "out": JSON, "transforms.t.replace.null.with.default": "true"}
     common |= {f"{side}.replace.null.with.default": "false" for side in ("in", "out")}
 
     cases = {}

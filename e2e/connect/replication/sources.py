@@ -17,7 +17,7 @@ class Source:
 
     # It writes Debezium's events, which have deletions and the defaults of columns.
     reads_log = False
-    sink_settings = KEEP_NULL
+    sink_settings = {}
 
     def __init__(self, folder, cluster, database):
         self.folder = folder
@@ -64,8 +64,7 @@ class Polling(Source):
 
 class Debezium(Source):
     reads_log = True
-    sink_settings = KEEP_NULL | UNWRAP | {"delete.enabled": True, "replace.null.with.default": False}
-    sink_settings |= {"transforms.t.replace.null.with.default": False}
+    sink_settings = UNWRAP | {"delete.enabled": True}
 
     def connector(self, tables):
         own = KEEP_NULL | {"poll.interval.ms": 50, "skipped.operations": "none"}

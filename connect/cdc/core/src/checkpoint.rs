@@ -62,20 +62,6 @@ impl Checkpoints {
         Self { notes, owner, tables: None, database: None, has_noted_offset: false }
     }
 
-    /// True if the connector had no offset when it first ran natively.
-    pub async fn began_natively(&self, has_offset: bool) -> Result<bool> {
-        let key = self.key("origin");
-        let native = Position::from_iter([("native".to_owned(), true.into())]);
-        let inherited = Position::from_iter([("native".to_owned(), false.into())]);
-
-        match self.notes.get(&key).await? {
-            Some(note) => Ok(note == native),
-            None => {
-                self.notes.put(key, if has_offset { inherited } else { native }).await.map(|()| !has_offset)
-            }
-        }
-    }
-
     /// Notes outlast a reset of the offsets.
     pub async fn has_had_offset(&mut self) -> Result<bool> {
         self.has_noted_offset = self.notes.get(&self.key("offset")).await?.is_some();

@@ -19,7 +19,6 @@ pub struct CaptureReader {
     partition: Arc<Position>,
     checkpoints: Checkpoints,
     writer: RecordWriter,
-    keeps_null: bool,
     /// A failed call drops it.
     rows: Option<Box<dyn RowReader>>,
     tables: Vec<(TableName, SourceTable)>,
@@ -29,17 +28,14 @@ impl CaptureReader {
     pub async fn open(database: Arc<dyn Database>, config: Arc<Config>, context: &Context) -> Result<Self> {
         let partition = config.partition();
         let checkpoints = Checkpoints::new(context.notes.clone(), &context.connector, &partition);
-        let is_new = context.offsets.get(&partition).await?.is_none();
-        let keeps_null = is_new || checkpoints.began_natively(true).await?;
 
         Ok(Self {
-            writer: RecordWriter::new(&config, partition.clone(), String::new(), keeps_null),
+            writer: RecordWriter::new(&config, partition.clone(), String::new()),
             offsets: context.offsets.clone(),
             database,
             config,
             partition,
             checkpoints,
-            keeps_null,
             rows: None,
             tables: Vec::new(),
         })
@@ -87,9 +83,5 @@ impl TableReader for CaptureReader {
     async fn is_published(&mut self, _: &str) -> Result<bool> {
         let stored = self.offsets.get(&self.partition).await?;
         self.rows.as_ref().zip(stored).map_or(Ok(false), |(rows, stored)| rows.is_before(&stored))
-    }
-
-    fn keeps_null(&self) -> bool {
-        self.keeps_null
     }
 }

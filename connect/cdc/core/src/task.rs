@@ -54,7 +54,6 @@ pub struct CaptureTask {
     remarks: Remarks,
     memory: MemoryShare,
     health: HealthWatch,
-    keeps_null: bool,
 
     session: Arc<SessionSlot>,
     /// It has a task while a query is open between polls.
@@ -102,7 +101,6 @@ impl CaptureTask {
         }
 
         let mut checkpoints = Checkpoints::new(notes, &connector, &partition);
-        let keeps_null = checkpoints.began_natively(stored.is_some()).await?;
         let restored = match &stored {
             Some(offset) => checkpoints.restore(offset).await?,
             None => Restored::default(),
@@ -133,17 +131,11 @@ impl CaptureTask {
             resyncs: Resyncs::new(config.clone(), remarks.clone(), restart),
             heartbeat_query: heartbeat::start(database.clone(), config.clone(), remarks.clone()),
             health: HealthWatch::start(database.clone(), config.clone(), remarks.clone(), stored.clone()),
-            writer: RecordWriter::new(
-                &config,
-                partition.clone(),
-                uuid::Uuid::new_v4().to_string(),
-                keeps_null,
-            ),
+            writer: RecordWriter::new(&config, partition.clone(), uuid::Uuid::new_v4().to_string()),
             database,
             config,
             remarks,
             memory,
-            keeps_null,
             session: Arc::default(),
             lock_watch: JoinSet::new(),
             position: stored.clone(),
@@ -530,10 +522,6 @@ impl SourceTask for CaptureTask {
             session.confirm(offset);
         }
         self.health.standing.send_modify(|standing| standing.stored = Some(offset.clone()));
-    }
-
-    fn keeps_null(&self) -> bool {
-        self.keeps_null
     }
 }
 

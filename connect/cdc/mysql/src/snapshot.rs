@@ -140,8 +140,9 @@ impl Snapshots {
         let columns = &layout.definition.columns;
         let key: Vec<_> = layout.table.key.iter().map(|index| columns[*index].name.as_str()).collect();
 
-        let order = read_order(connection, &quote_table(name), &key).await?;
-        let sql = select_all(name, &layout) + &range_clauses(&key, &decode_cursor(cursor, &order), row_limit);
+        let (order, is_long) = read_order(connection, &quote_table(name), &key).await?;
+        let sql = select_all(name, &layout)
+            + &range_clauses(&key, &is_long, &decode_cursor(cursor, &order), row_limit);
         connection.start_query(&sql).await?;
 
         self.fetch(connection, name, Select { layout, row_limit: Some(row_limit), order, time_us }, limits)
@@ -285,17 +286,22 @@ fn convert(layout: &Layout, row: &Row) -> Result<klamm_cdc::Row> {
     Ok(values)
 }
 
-async fn read_order(connection: &mut Connection, table: &str, key: &[&str]) -> Result<String> {
+/// Also returns whether each column of the key is a `TEXT` or a `BLOB`.
+async fn read_order(connection: &mut Connection, table: &str, key: &[&str]) -> Result<(String, Vec<bool>)> {
+    let mut is_long = vec![false; key.len()];
     let mut hasher = crc32fast::Hasher::new();
     hasher.update(key.join("\0").as_bytes());
 
     for column in connection.query(&format!("SHOW FULL COLUMNS FROM {table}")).await? {
         let name = column.text(0)?;
-        if key.iter().any(|part| part.eq_ignore_ascii_case(&name)) {
+        if let Some(at) = key.iter().position(|part| part.eq_ignore_ascii_case(&name)) {
+            let kind = column.text(1)?;
+            is_long[at] =
+                kind.split(' ').next().is_some_and(|word| word.ends_with("text") || word.ends_with("blob"));
             hasher.update(format!("\0{}\0{}", column.text(1)?, column.text(2)?).as_bytes());
         }
     }
-    Ok(format!("{:08x}", hasher.finalize()))
+    Ok((format!("{:08x}", hasher.finalize()), is_long))
 }
 
 /// A JSON array with the order, and an SQL literal for each column of the key.
@@ -318,8 +324,19 @@ fn decode_cursor(cursor: Option<&str>, order: &str) -> Vec<String> {
 }
 
 /// The servers use no index range for `(a, b) > (1, 2)`, so the comparison is spelled out.
-fn range_clauses(key: &[&str], after: &[String], row_limit: usize) -> String {
-    let key: Vec<_> = key.iter().map(|name| quote_name(name)).collect();
+///
+/// They sort only by the beginning of a long value, and compare all of it, which would skip rows. So both use the part
+/// that an index can hold, and then a hash.
+fn range_clauses(key: &[&str], is_long: &[bool], after: &[String], row_limit: usize) -> String {
+    let terms = |parts: Vec<String>| {
+        let all = || parts.iter().zip(is_long);
+        let cut =
+            all().map(|(part, is_long)| if *is_long { format!("LEFT({part}, 3072)") } else { part.clone() });
+        let hashes =
+            all().filter(|(_, is_long)| **is_long).map(|(part, _)| format!("UNHEX(SHA2({part}, 256))"));
+        cut.chain(hashes).collect::<Vec<_>>()
+    };
+    let (key, after) = (terms(key.iter().map(|name| quote_name(name)).collect()), terms(after.to_vec()));
 
     let condition = key.iter().zip(after).rev().fold(None, |rest, (column, value)| match rest {
         None => Some(format!("{column} > {value}")),

@@ -1,7 +1,7 @@
 //! The validated settings, and the names of tables and columns.
 
 use crate::keys;
-use klamm_connect_core::{DataError, Key, Problem, Settings, common, evolution::ALLOW_ROUNDING};
+use klamm_connect_core::{DataError, Distortion, Key, Problem, Settings, common};
 use klamm_http::client::Url;
 use serde_json::json;
 use std::{borrow::Cow, collections::BTreeMap};
@@ -18,6 +18,7 @@ pub struct Config {
     pub plain_timestamps: bool,
     /// False if a bad record fails the task.
     pub is_tolerant: bool,
+    pub has_dead_letters: bool,
     pub key_column: Option<String>,
     pub origin_column: Option<String>,
     /// The properties of a new table, without its name and schema.
@@ -72,10 +73,11 @@ impl Config {
             create: settings.flag(&keys::CREATE),
             add: settings.flag(&keys::ADD),
             relax: settings.flag(&keys::RELAX),
-            allows_rounding: settings.flag(&ALLOW_ROUNDING),
+            allows_rounding: Distortion::Rounded.is_accepted(settings),
             all_nullable: settings.flag(&keys::ALL_NULLABLE),
             plain_timestamps: settings.flag(&keys::PLAIN_TIMESTAMPS),
             is_tolerant: settings.choice(&common::TOLERANCE) == "all",
+            has_dead_letters: settings.read(&common::DEAD_LETTER_TOPIC).is_some(),
             key_column: given(&keys::KEY_COLUMN),
             origin_column: given(&keys::ORIGIN_COLUMN),
             new_table: new_table(settings),

@@ -32,7 +32,7 @@ fn type_of(column: &Column) -> Option<ColumnType> {
     })
 }
 
-/// BigQuery would round a decimal without an error.
+/// BigQuery would round a decimal without an error. Only a user declares a precision, and so asks for that.
 pub fn check_digits(
     column: &Column,
     value: &Value,
@@ -47,9 +47,8 @@ pub fn check_digits(
     };
 
     let places = number.fractional_digit_count();
-    if places > scale.into() && !allows_rounding {
-        let why =
-            "the number has more decimal places than its column (klamm.allow.rounding=true accepts that)";
+    if places > scale.into() && !allows_rounding && !column.rest.contains_key("precision") {
+        let why = "the number has more decimal places than its column (klamm.accept.changed.values=rounded allows it)";
         return Err(DataError(why.to_owned()));
     }
     // The widest type has a part of one more digit, so BigQuery decides there.

@@ -1,6 +1,6 @@
 //! The settings.
 
-use klamm_connect_core::{Key, Type, evolution::ALLOW_ROUNDING};
+use klamm_connect_core::{Key, Type};
 
 const fn flag(name: &'static str, doc: &'static str) -> Key {
     Key::new(name, Type::Boolean, "false", doc)
@@ -93,7 +93,6 @@ pub const ALL: &[Key] = &[
     CREATE,
     ADD,
     RELAX,
-    ALLOW_ROUNDING,
     ALL_NULLABLE,
     PLAIN_TIMESTAMPS,
     KEY_COLUMN,

@@ -3,9 +3,11 @@
 use bytes::Bytes;
 use prost::Message;
 use prost_types::DescriptorProto;
+use std::collections::BTreeMap;
 
 /// The rows of such a stream are visible as soon as they are acknowledged.
 pub const COMMITTED: i32 = 1;
+pub const NULL_VALUE: i32 = 1;
 /// A column for which the row has no value gets its default.
 pub const DEFAULT_VALUE: i32 = 2;
 
@@ -34,6 +36,9 @@ pub struct AppendRowsRequest {
     pub offset: Option<i64>,
     #[prost(message, optional, tag = "4")]
     pub proto_rows: Option<ProtoData>,
+    /// By column.
+    #[prost(btree_map = "string, int32", tag = "7")]
+    pub missing_value_interpretations: BTreeMap<String, i32>,
     #[prost(int32, tag = "8")]
     pub default_missing_value_interpretation: i32,
 }

@@ -137,7 +137,7 @@ pub fn encode(
 }
 
 /// The time with its microseconds, as text. Returns `None` if its column cannot take that.
-pub fn exact_time(config: &Config, columns: &[Column], time: SplitTime<'_>) -> Option<Value> {
+fn exact_time(config: &Config, columns: &[Column], time: SplitTime<'_>) -> Option<Value> {
     let column = &columns[position(columns, &config.column(time.field).ok()?)?];
     let text = match (time.value, column.kind.as_str()) {
         (Value::Time(_), "TIME" | "STRING") => iso::format_time(time.nanos()?),
@@ -158,6 +158,37 @@ pub fn wider_column(config: &Config, columns: &[Column], record: &Record) -> Opt
 
         evolution::widened(narrow, cell.schema?).filter(|wider| !fits(narrow) && fits(wider))
     })
+}
+
+/// A message has no null, only missing values. Returns the columns with a default for which the record has a field,
+/// so that a missing value is null. Fails for a null that a required column could take only as a default.
+pub fn nullable_columns(
+    config: &Config,
+    columns: &[Column],
+    record: &Record,
+) -> Result<Vec<String>, DataError> {
+    let has_default = |column: &Column| column.rest.contains_key("defaultValueExpression");
+    let has_defaults = columns.iter().any(has_default);
+
+    let mut nullable = Vec::new();
+    for (name, cell) in named(Cell::of(&record.value)).unwrap_or_default() {
+        let lacks_default =
+            cell.value.is_null() && cell.schema.is_some_and(|schema| schema.default.is_some());
+        let name = (has_defaults || lacks_default).then(|| config.column(name).ok()).flatten();
+        let Some(column) = name.and_then(|name| find_column(columns, &name, cell)).map(|at| &columns[at])
+        else {
+            continue;
+        };
+
+        if column.is_required() && cell.value.is_null() && (lacks_default || has_default(column)) {
+            return Err(DataError(format!(
+                "field {}: it is null, and no default replaces that. Make the column NULLABLE.",
+                column.name
+            )));
+        }
+        nullable.extend((has_default(column) && !column.is_required()).then(|| column.name.clone()));
+    }
+    Ok(nullable)
 }
 
 fn find_column(columns: &[Column], name: &str, cell: Cell<'_>) -> Option<usize> {
@@ -244,7 +275,9 @@ fn single(
     }
     if scalar::proto_type(&column.kind) != Type::Message {
         let meaning = cell.schema.and_then(|schema| Meaning::with_hint(schema));
-        return evolution::check_digits(column, cell.value, meaning, config.allows_rounding)
+        // The sink creates no column for a value without a schema, so a user has chosen its precision.
+        let allows_rounding = config.allows_rounding || cell.schema.is_none();
+        return evolution::check_digits(column, cell.value, meaning, allows_rounding)
             .and_then(|()| scalar::write(&column.kind, number, cell.value, meaning, out))
             .map_err(|error| evolution::with_remedy(error, column, cell.schema.map(AsRef::as_ref)));
     }

@@ -95,7 +95,8 @@ fn write_plain(kind: &str, number: u32, value: &Value, out: &mut Vec<u8>) -> Opt
         (Type::Bytes, Value::Bytes(bytes)) => delimited(number, bytes, out),
         (Type::Bytes, Value::String(text)) => delimited(number, &BASE64_STANDARD.decode(text).ok()?, out),
         (Type::String, _) if kind == "JSON" && !matches!(value, Value::String(_)) => {
-            let (mut text, style) = (Vec::new(), json::Style { numeric_decimals: true, defaults: false });
+            let (mut text, style) =
+                (Vec::new(), json::Style { numeric_decimals: true, ..Default::default() });
             let schema = if let Value::Struct(fields) = value { Some(fields.schema.clone()) } else { None };
             json::write(&Data { schema, value: value.clone() }, style, &mut text).ok()?;
             delimited(number, &text, out);

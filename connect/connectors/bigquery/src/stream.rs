@@ -4,7 +4,7 @@
 use crate::{
     columns::Column,
     login::Login,
-    messages::{AppendRowsRequest, DEFAULT_VALUE, ProtoData, ProtoRows, ProtoSchema, RowError},
+    messages::{AppendRowsRequest, DEFAULT_VALUE, NULL_VALUE, ProtoData, ProtoRows, ProtoSchema, RowError},
     storage::{Connection, Storage},
 };
 use bytes::Bytes;
@@ -19,6 +19,8 @@ const LONGEST_PATIENCE: Duration = Duration::from_secs(3600);
 pub struct Append {
     pub columns: Vec<Column>,
     pub descriptor: DescriptorProto,
+    /// The columns in which a row without a value means null, and not their default.
+    pub nullable: Vec<String>,
     /// Each with the position of its record.
     pub rows: Vec<(usize, Bytes)>,
 }
@@ -143,6 +145,11 @@ impl Stream {
             write_stream,
             offset,
             proto_rows,
+            missing_value_interpretations: append
+                .nullable
+                .iter()
+                .map(|name| (name.clone(), NULL_VALUE))
+                .collect(),
             default_missing_value_interpretation: DEFAULT_VALUE,
         };
         self.in_doubt = true;

@@ -12,7 +12,7 @@ use crate::{
 };
 use async_trait::async_trait;
 use bytes::Bytes;
-use klamm_connect_api::{Error, Offsets, Origin, Rejected, Remarks, Result, SinkRecord, SinkTask, SplitTime};
+use klamm_connect_api::{Error, Offsets, Origin, Rejected, Remarks, Result, SinkRecord, SinkTask};
 use klamm_connect_core::{DataError, Value, evolution::is_unavailable};
 use prost::Message;
 use std::collections::{BTreeMap, BTreeSet};
@@ -65,13 +65,8 @@ impl Job<'_> {
         }
     }
 
-    fn count_misfits(&self, index: usize, config: &Config, columns: &[Column], remarks: &Remarks) {
-        let record = &self.records[index].record;
-        for time in SplitTime::all(record).filter(|time| row::exact_time(config, columns, *time).is_none()) {
-            time.count_loss(remarks, &self.name.table);
-        }
-
-        let Value::Struct(row) = &record.value.value else { return };
+    fn count_misfits(&self, index: usize, remarks: &Remarks) {
+        let Value::Struct(row) = &self.records[index].record.value.value else { return };
         for (field, _) in row.iter().filter(|(_, value)| is_unavailable(value)) {
             remarks.count_misfits(UNAVAILABLE, &format!("{}.{}", self.name.table, field.name), 1);
         }
@@ -158,7 +153,7 @@ impl BigQueryTask {
                 (job.encode(&self.config, &columns), columns)
             }
         };
-        for append in requests(&columns, rows, job) {
+        for append in requests(&self.config, &columns, rows, job)? {
             self.send(target, job, append).await?;
         }
         target.columns = Some(columns);
@@ -206,7 +201,7 @@ impl BigQueryTask {
                 Ok(Appended::All) => {
                     for (position, _) in append.rows.drain(..) {
                         job.waiting.remove(&position);
-                        job.count_misfits(position, &self.config, &append.columns, &self.remarks);
+                        job.count_misfits(position, &self.remarks);
                     }
                     self.has_written = true;
                 }
@@ -238,24 +233,38 @@ impl BigQueryTask {
 }
 
 fn requests(
+    config: &Config,
     columns: &[Column],
     rows: Vec<(usize, Result<Vec<u8>, DataError>)>,
     job: &mut Job<'_>,
-) -> Vec<Append> {
+) -> Result<Vec<Append>> {
     let descriptor = row::descriptor(columns);
     let room = REQUEST_BYTES.saturating_sub(descriptor.encoded_len());
     let (mut requests, mut left) = (Vec::<Append>::new(), 0);
     for (position, row) in rows {
+        let nullable = match row::nullable_columns(config, columns, &job.records[position].record) {
+            Ok(nullable) => nullable,
+            // Java writes the default, so `errors.tolerance=all` alone is no consent to lose the record.
+            Err(error) if !config.has_dead_letters => {
+                return Err(Error::Fatal(format!("table {}: {error}", job.name)));
+            }
+            Err(error) => {
+                job.reject(position, &error.0);
+                continue;
+            }
+        };
+
         match row.map(|row| (row.len() + ROW_FRAME_BYTES, row)) {
             Err(error) => job.reject(position, &error.0),
             Ok((size, _)) if size > room => {
                 job.reject(position, &format!("the row has {size} bytes, and the limit is 10 MB"))
             }
             Ok((size, row)) => {
-                if size > left {
+                if size > left || requests.last().is_some_and(|last| last.nullable != nullable) {
                     requests.push(Append {
                         columns: columns.to_vec(),
                         descriptor: descriptor.clone(),
+                        nullable,
                         rows: Vec::new(),
                     });
                     left = room;
@@ -266,11 +275,19 @@ fn requests(
             }
         }
     }
-    requests
+    Ok(requests)
 }
 
 #[async_trait]
 impl SinkTask for BigQueryTask {
+    fn stores_keys(&self, _topic: &str) -> bool {
+        self.config.key_column.is_some()
+    }
+
+    fn stores_origins(&self) -> bool {
+        self.config.origin_column.is_some()
+    }
+
     async fn put(&mut self, records: &[SinkRecord]) -> Result<Vec<Rejected>> {
         let is_repetition =
             |progress: &Progress| progress.origins.iter().eq(records.iter().map(|r| &r.origin));

@@ -160,7 +160,7 @@ fn headers(record: &Record) -> Result<Data, DataError> {
                 let mut text = Vec::new();
                 json::write(
                     &header.data,
-                    json::Style { numeric_decimals: true, defaults: false },
+                    json::Style { numeric_decimals: true, ..Default::default() },
                     &mut text,
                 )?;
                 Value::String(String::from_utf8_lossy(&text).trim_matches('"').to_owned())

@@ -130,7 +130,7 @@ impl Content {
         match (&self.format, &self.avro, &data.value) {
             (_, Some(writer), value) => writer.write(value, bytes)?,
             (&Format::Json { numeric_decimals, .. }, ..) => {
-                json::write(data, json::Style { numeric_decimals, defaults: false }, bytes)?;
+                json::write(data, json::Style { numeric_decimals, ..Default::default() }, bytes)?;
                 bytes.push(b'\n');
             }
             (Format::Bytes { separator, .. }, _, Value::Bytes(value)) => {

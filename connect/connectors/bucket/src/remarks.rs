@@ -1,26 +1,11 @@
-//! Tells the user where objects differ from their records, or from each other.
+//! Tells the user where objects differ from each other.
 
 use crate::{
     batch::File,
-    config::{Config, Part},
-    content::Format,
     store::{PATIENCE, within},
 };
-use klamm_connect_api::{Error, Remarks, Result, SplitTime, TopicPartition};
-use klamm_connect_core::Record;
+use klamm_connect_api::{Error, Remarks, Result, TopicPartition};
 use klamm_world::{ObjectError, Objects};
-
-pub fn count_truncated_times(remarks: &Remarks, config: &Config, record: &Record) {
-    for time in SplitTime::all(record) {
-        let is_kept = config.parts.iter().any(|part| match part {
-            (Part::Value, Format::Parquet { .. }) => time.nanos().is_some(),
-            (part, _) => *part == Part::Headers,
-        });
-        if !is_kept {
-            time.count_loss(remarks, &record.topic);
-        }
-    }
-}
 
 pub fn report_wide_decimals(remarks: &Remarks, files: &[File]) {
     let is_widened = |file: &&File| file.contents.iter().any(|(.., content)| content.is_widened());

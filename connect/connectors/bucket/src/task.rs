@@ -1,6 +1,12 @@
 //! The task.
 
-use crate::{config::Config, partition::Partition, partitioner::escape, remarks, store::Store};
+use crate::{
+    config::{Config, Part},
+    partition::Partition,
+    partitioner::escape,
+    remarks,
+    store::Store,
+};
 use async_trait::async_trait;
 use futures::{StreamExt, stream};
 use klamm_connect_api::{
@@ -115,8 +121,6 @@ impl BucketTask {
             }
             if let Err(reason) = partition.push(&self.config, record, now) {
                 rejected.push(Rejected { index, reason });
-            } else if !partition.is_written(offset) {
-                remarks::count_truncated_times(&self.remarks, &self.config, &record.record);
             }
         }
         self.limit_memory();
@@ -140,6 +144,10 @@ impl BucketTask {
 
 #[async_trait]
 impl SinkTask for BucketTask {
+    fn stores_keys(&self, _topic: &str) -> bool {
+        self.config.parts.iter().any(|(part, _)| *part == Part::Key)
+    }
+
     async fn open(&mut self, partitions: &Logs) -> Result<BTreeMap<TopicPartition, Stored>> {
         let mut ends = BTreeMap::new();
         for (partition @ (topic, number), log) in partitions {

@@ -206,7 +206,7 @@ impl<'a> Node<'a> {
 }
 
 /// Only a `date_nanos` field has microseconds. Others keep the number that the readers of their documents expect.
-pub fn exact_time(time: SplitTime<'_>, mapping: &Json) -> Option<Value> {
+fn exact_time(time: SplitTime<'_>, mapping: &Json) -> Option<Value> {
     let field = field_mapping(mapping, time.field);
     let nanos = time.nanos().filter(|_| field["type"] == "date_nanos" && field["format"].is_null())?;
     Some(Value::String(iso::format_timestamp(nanos, 'T') + "Z"))

@@ -5,12 +5,12 @@ use crate::{
     answer::{BulkAnswer, Outcome, outcomes},
     client::Client,
     config::{Bad, Config, Id, Tombstones},
-    conflict, document,
+    conflict,
     index::{self, Index},
     keys, renewal, routing,
 };
 use async_trait::async_trait;
-use klamm_connect_api::{Context, Error, Origin, Rejected, Result, SinkRecord, SinkTask, SplitTime, Starts};
+use klamm_connect_api::{Context, Error, Origin, Rejected, Result, SinkRecord, SinkTask, Starts};
 use klamm_connect_core::{DataError, Settings};
 use std::{
     collections::{BTreeSet, HashMap, VecDeque, hash_map::Entry},
@@ -97,12 +97,7 @@ impl IndexTask {
             };
 
             match Action::new(&self.config, target, position, record) {
-                Ok(action) => {
-                    progress.actions.extend(action);
-                    SplitTime::all(&record.record)
-                        .filter(|time| document::exact_time(*time, &target.mapping).is_none())
-                        .for_each(|time| time.count_loss(&self.context.remarks, &record.record.topic));
-                }
+                Ok(action) => progress.actions.extend(action),
                 Err(Refusal::Invalid(reason)) => progress.refuse(self.config.invalid, position, reason),
                 Err(Refusal::Tombstone) => {
                     let reason = "the value is null. Set behavior.on.null.values to ignore or delete.";
@@ -312,6 +307,14 @@ impl IndexTask {
 
 #[async_trait]
 impl SinkTask for IndexTask {
+    fn stores_keys(&self, topic: &str) -> bool {
+        self.config.id(topic) == Id::Key
+    }
+
+    fn stores_origins(&self) -> bool {
+        true
+    }
+
     async fn resume(&mut self, starts: &Starts) -> Result<()> {
         let mut topics = BTreeSet::new();
         for (partition, start) in starts {

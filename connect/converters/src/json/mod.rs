@@ -9,7 +9,7 @@ pub use write::{Style, write};
 use crate::{bad, classes::Local, refused};
 use bytes::Bytes;
 use klamm_connect_core::{
-    Data, DataError, Distortions, Key, Kind, Problem, Schema, SchemaRef, Settings, Type,
+    Data, DataError, Defaults, Distortions, Key, Kind, Problem, Schema, SchemaRef, Settings, Type,
 };
 use klamm_registry_formats::json::{Json, Order, parse_like_jackson};
 use std::{collections::HashMap, sync::Arc};
@@ -22,9 +22,7 @@ const CONTENT: Key =
     Key::optional("schema.content", Type::String, "The schema of all records that a sink reads.");
 pub(crate) const DECIMALS: Key =
     Key::new("decimal.format", Type::Choice(&["BASE64", "NUMERIC"]), "BASE64", "How decimals are written.");
-pub(crate) const DEFAULTS: Key =
-    Key::new("replace.null.with.default", Type::Boolean, "true", "The default of a field stands for null.");
-pub(crate) const KEYS: &[Key] = &[ENVELOPES, CACHE, CONTENT, DECIMALS, DEFAULTS];
+pub(crate) const KEYS: &[Key] = &[ENVELOPES, CACHE, CONTENT, DECIMALS, Defaults::KEY];
 
 /// The two converters of JSON differ in maps and unions.
 #[derive(Clone, Copy)]
@@ -72,8 +70,8 @@ pub(crate) struct JsonConverter {
 }
 
 impl JsonConverter {
-    pub fn new(settings: &Settings) -> Result<Self, Problem> {
-        let dialect = Dialect::kafka(Style::of(settings));
+    pub fn new(settings: &Settings, is_key: bool) -> Result<Self, Problem> {
+        let dialect = Dialect::kafka(Style::of(settings, is_key));
         let content = settings.get(&CONTENT).filter(|text| !text.is_empty());
         let fixed = content.map(|text| envelope::read(&parse(text.as_bytes())?, dialect)).transpose();
         Ok(Self {
@@ -171,9 +169,9 @@ mod tests {
         let ends = ["1}", " 2 } ", "300}", "}", "1}}", r#"1,"x":2}"#, r#"1,"schema":{"type":"int16"}}"#];
         let records = ends.map(|end| Bytes::from(format!(r#"{{"schema":{{"type":"int8"}},"payload":{end}"#)));
 
-        let mut used = JsonConverter::new(&Settings::default()).unwrap();
+        let mut used = JsonConverter::new(&Settings::default(), false).unwrap();
         for record in records.iter().chain(&records) {
-            let mut new = JsonConverter::new(&Settings::default()).unwrap();
+            let mut new = JsonConverter::new(&Settings::default(), false).unwrap();
             let found = &mut Distortions::default();
             assert_eq!(used.decode(Some(record), found), new.decode(Some(record), found));
             assert!(used.last.is_some());

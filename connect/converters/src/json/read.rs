@@ -7,7 +7,7 @@ use crate::{
 };
 use base64::{Engine, prelude::BASE64_STANDARD};
 use klamm_connect_core::{
-    DataError, Distortion, Distortions, Field, Kind, Logical, SchemaRef, Struct, Value, java,
+    DataError, Defaults, Distortion, Distortions, Field, Kind, Logical, SchemaRef, Struct, Value, java,
 };
 use klamm_registry_formats::json::{Json, Order, exact_float};
 use std::collections::HashSet;
@@ -21,8 +21,8 @@ pub fn value(
     let Some(schema) = schema else { return Ok(schemaless(json.clone(), found)) };
     let mut inner = |schema: &SchemaRef, json: &Json| value(Some(schema), json, dialect, found);
     Ok(match (&schema.kind, json) {
-        (_, Json::Null) => match &schema.default {
-            Some(default) if dialect.style.defaults => default.clone(),
+        (_, Json::Null) => match dialect.style.defaults.for_null(schema) {
+            Some(default) => default.clone(),
             _ if schema.optional => Value::Null,
             _ => return bad("it is required, but null or absent"),
         },
@@ -62,10 +62,15 @@ pub fn value(
             let Some(read) = scalar(&schema.kind, schema.logical(), json) else {
                 return bad("it does not have the type of its schema");
             };
-            found.add_if(
-                matches!(json, Json::Number(digits) if is_rounded(digits, &read)),
-                Distortion::InexactFloat,
-            );
+            // A float in a schema declares its precision. JSON Schema's `number` has none.
+            let is_changed = |digits: &str| match read {
+                Value::Float64(number) if dialect.is_confluent => is_rounded(digits, number),
+                Value::Float64(number) => number.is_infinite(),
+                Value::Float32(number) => number.is_infinite(),
+                _ => false,
+            };
+            found
+                .add_if(matches!(json, Json::Number(digits) if is_changed(digits)), Distortion::InexactFloat);
             read
         }
     })
@@ -80,7 +85,15 @@ fn members(
     let mut values = Vec::with_capacity(fields.len());
     let mut present = 0;
     for Field { name, schema } in fields {
-        let member = json.get(name).inspect(|_| present += 1).unwrap_or(&Json::Null);
+        let member = json.get(name).inspect(|_| present += 1);
+        if let (None, Some(default), Defaults::WhereMissing) =
+            (member, &schema.default, dialect.style.defaults)
+        {
+            values.push(default.clone());
+            continue;
+        }
+
+        let member = member.unwrap_or(&Json::Null);
         let read = found.within(name, |found| value(Some(schema), member, dialect, found));
         values.push(read.map_err(in_field(name))?);
     }
@@ -97,17 +110,9 @@ fn members(
 }
 
 /// The exact test is slow. Most numbers have few digits, or were printed from a float.
-fn is_rounded(digits: &str, read: &Value) -> bool {
-    let is_short = |most: u32| digits.len() <= most as usize && !digits.contains(['e', 'E']);
-    match read {
-        Value::Float32(number) => {
-            !is_short(f32::DIGITS) && number.to_string() != digits && exact_float::<f32>(digits).is_none()
-        }
-        Value::Float64(number) => {
-            !is_short(f64::DIGITS) && number.to_string() != digits && exact_float::<f64>(digits).is_none()
-        }
-        _ => false,
-    }
+fn is_rounded(digits: &str, number: f64) -> bool {
+    let is_short = digits.len() <= f64::DIGITS as usize && !digits.contains(['e', 'E']);
+    !is_short && number.to_string() != digits && exact_float::<f64>(digits).is_none()
 }
 
 /// Takes the first of the branches that know most members of the value. Only that one is read, because to try them all
@@ -174,13 +179,18 @@ pub fn schemaless(json: Json, found: &mut Distortions) -> Value {
         Json::Null => Value::Null,
         Json::Bool(flag) => Value::Boolean(flag),
         Json::Number(digits) => {
-            let long = || {
-                java::parse_decimal(&digits).filter(|_| !digits.contains(['.', 'e', 'E'])).map(Value::Decimal)
-            };
-            let whole = digits.parse().ok().map(Value::Int64).or_else(long);
-            let read = whole.unwrap_or_else(|| Value::Float64(digits.parse().unwrap_or(f64::NAN)));
-            found.add_if(is_rounded(&digits, &read), Distortion::InexactFloat);
-            read
+            if let Ok(whole) = digits.parse() {
+                return Value::Int64(whole);
+            }
+
+            let float = digits.parse().unwrap_or(f64::NAN);
+            if digits.contains(['.', 'e', 'E']) && !is_rounded(&digits, float) {
+                return Value::Float64(float);
+            }
+
+            let exact = java::parse_decimal(&digits);
+            found.add_if(exact.is_none(), Distortion::InexactFloat);
+            exact.map_or(Value::Float64(float), Value::Decimal)
         }
         Json::String(text) => Value::String(text),
         Json::Array(items) => Value::Array(items.into_iter().map(|one| schemaless(one, found)).collect()),

@@ -3,29 +3,22 @@
 use super::Dialect;
 use crate::{bad, in_field};
 use base64::{Engine, prelude::BASE64_STANDARD};
-use klamm_connect_core::{Data, DataError, Kind, Logical, Schema, Settings, Value, java};
+use klamm_connect_core::{Data, DataError, Defaults, Kind, Logical, Schema, Settings, Value, java};
 use klamm_registry_formats::json::quote;
 use std::io::Write;
 
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Default)]
 pub struct Style {
     /// Otherwise a decimal is its unscaled value in base64.
     pub numeric_decimals: bool,
-    /// The default of a field replaces null.
-    pub defaults: bool,
-}
-
-impl Default for Style {
-    fn default() -> Self {
-        Self::of(&Settings::default())
-    }
+    pub defaults: Defaults,
 }
 
 impl Style {
-    pub(crate) fn of(settings: &Settings) -> Self {
+    pub(crate) fn of(settings: &Settings, is_key: bool) -> Self {
         Self {
             numeric_decimals: settings.choice(&super::DECIMALS) == "NUMERIC",
-            defaults: settings.flag(&super::DEFAULTS),
+            defaults: Defaults::of(settings, is_key),
         }
     }
 }
@@ -41,7 +34,7 @@ pub(crate) fn value(
     dialect: Dialect,
     out: &mut Vec<u8>,
 ) -> Result<(), DataError> {
-    let one = schema.filter(|_| dialect.style.defaults).map_or(one, |schema| java::or_default(schema, one));
+    let one = schema.map_or(one, |schema| dialect.style.defaults.apply(schema, one));
     match (one, schema.map(|schema| &schema.kind)) {
         (Value::Null, _) if schema.is_some_and(|schema| !schema.optional) => {
             return bad("it is required, but null");

@@ -21,7 +21,7 @@ pub fn message(
 ) -> Result<Value, DataError> {
     let descriptor = message.descriptor();
     if let Some(kind) = schema.logical() {
-        return fitting(logical(kind, message, found));
+        return fitting(logical(kind, message));
     }
     if let Some(only) = wrapped(&descriptor).filter(|_| schema.fields().is_empty()) {
         return field(message, &only, schema, options, found);
@@ -143,7 +143,7 @@ fn scalar(one: &Proto, of: &FieldDescriptor, schema: &SchemaRef) -> Option<Value
     })
 }
 
-fn logical(kind: Logical, message: &DynamicMessage, found: &mut Distortions) -> Option<Value> {
+fn logical(kind: Logical, message: &DynamicMessage) -> Option<Value> {
     let int = |number: u32| message.get_field_by_number(number)?.as_i32();
     Some(match kind {
         Logical::Decimal { .. } => match &message.get_field_by_number(1)?.as_bytes()?[..] {
@@ -156,12 +156,10 @@ fn logical(kind: Logical, message: &DynamicMessage, found: &mut Distortions) -> 
             Value::Date(days?.try_into().ok()?)
         }
         Logical::Time => {
-            found.add_if(int(4)? % 1_000_000 != 0, Distortion::SubMillisecond);
             let seconds = (i64::from(int(1)?) * 60 + i64::from(int(2)?)) * 60 + i64::from(int(3)?);
             Value::Time((seconds * 1000 + i64::from(int(4)? / 1_000_000)).try_into().ok()?)
         }
         Logical::Timestamp => {
-            found.add_if(int(2)? % 1_000_000 != 0, Distortion::SubMillisecond);
             let millis = message.get_field_by_number(1)?.as_i64()?.checked_mul(1000)?;
             Value::Timestamp(millis.checked_add((int(2)? / 1_000_000).into())?)
         }

@@ -61,7 +61,9 @@ pub fn message(
                 message
                     .try_set_field(
                         &one,
-                        field(&one, found, options, distortions).map_err(in_field(one.name()))?,
+                        distortions
+                            .within(one.name(), |inner| field(&one, found, options, inner))
+                            .map_err(in_field(one.name()))?,
                     )
                     .ok(),
             )?,

@@ -54,7 +54,7 @@ pub(super) fn classify(error: client::Error) -> Error {
 
 impl Registered {
     pub fn new(settings: &Settings) -> Result<Self, Vec<Problem>> {
-        Self::with_options(settings, settings::options(settings))
+        Self::with_options(settings, settings::options(settings, false))
     }
 
     pub(super) fn with_options(settings: &Settings, options: Options) -> Result<Self, Vec<Problem>> {

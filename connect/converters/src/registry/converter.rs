@@ -6,6 +6,8 @@
 //! 1. Of the texts that the subject has, the later version counts.
 //! 2. If it has neither, the valid one is registered.
 //! 3. If the subject refuses that as incompatible, Confluent's is registered.
+//!
+//! A Protobuf value has a second text too, in which fields are `optional`. It is also registered after Confluent's.
 
 use super::settings::{self, REGISTERS, Selection, Source, Strategy};
 use super::{Registered, client::classify};
@@ -32,7 +34,8 @@ pub struct RegistryConverter {
     choices: HashMap<String, Vec<(Option<SchemaRef>, i32)>>,
     choice_count: usize,
     emptied: Instant,
-    reports_nulls: bool,
+    /// Protobuf must tell null from 0. A key keeps its schema, and so its bytes.
+    keeps_null: bool,
     distortions: Distortions,
 }
 
@@ -48,11 +51,11 @@ impl RegistryConverter {
             format,
             part,
             selection: Selection::of(settings, part),
-            client: Registered::with_options(settings, settings::options(settings))?,
+            client: Registered::with_options(settings, settings::options(settings, is_key))?,
             choices: HashMap::new(),
             choice_count: 0,
             emptied: Instant::now(),
-            reports_nulls: !settings::has_chosen_nulls(settings),
+            keeps_null: !is_key && !settings::has_chosen_nulls(settings),
             distortions: Distortions::default(),
         })
     }
@@ -104,7 +107,9 @@ impl RegistryConverter {
         }
 
         let candidates = self.candidates(schema)?;
-        match self.find(&subject, &candidates).await.map_err(classify)? {
+        let must_upgrade = self.format == Format::Protobuf && self.selection.source == Source::Register;
+        let wanted = if must_upgrade { &candidates[..1] } else { &candidates[..] };
+        match self.find(&subject, wanted).await.map_err(classify)? {
             Some(choice) => Ok(choice),
             None if self.selection.source == Source::LookUp => Err(absent()),
             None => {
@@ -119,8 +124,14 @@ impl RegistryConverter {
         let options = self.client.options;
         let mut candidates = vec![self.export(schema, options)?];
 
-        if (self.format, options.mapping) == (Format::Avro, Mapping::Auto)
-            && let Ok(valid) = self.export(schema, Options { repairs_precision: true, ..options })
+        let better = match self.format {
+            Format::Avro if options.mapping == Mapping::Auto => {
+                Some(Options { repairs_precision: true, ..options })
+            }
+            Format::Protobuf if self.keeps_null => Some(Options { marks_optional: true, ..options }),
+            _ => None,
+        };
+        if let Some(Ok(valid)) = better.map(|better| self.export(schema, better))
             && valid.text() != candidates[0].text()
         {
             candidates.insert(0, valid);
@@ -207,7 +218,7 @@ impl RegistryConverter {
 #[async_trait]
 impl Converter for RegistryConverter {
     fn take_distortions(&mut self) -> Distortions {
-        self.distortions.0.retain(|(one, _)| self.reports_nulls || *one != Distortion::NullAsZero);
+        self.distortions.0.retain(|(one, _)| self.keeps_null || *one != Distortion::NullAsZero);
         std::mem::take(&mut self.distortions)
     }
 

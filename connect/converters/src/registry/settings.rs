@@ -2,7 +2,7 @@
 
 use crate::json::{self, Style};
 use crate::options::{Mapping, Options};
-use klamm_connect_core::{Key, Problem, Settings, Type};
+use klamm_connect_core::{Defaults, Key, Problem, Settings, Type};
 use klamm_registry_formats::framing::Part;
 use std::time::Duration;
 
@@ -49,14 +49,16 @@ const VALUE_STRATEGY: Key =
     Key::optional("value.subject.name.strategy", STRATEGY, "How the subject of values is named.");
 const METADATA: Key =
     Key::new("connect.meta.data", Type::Boolean, "true", "Avro: writes properties such as `connect.name`.");
-const KEEPS_NULL: Key = Key::new(
+const KEEPS_NULL: Key = Key::optional(
     "ignore.default.for.nullables",
     Type::Boolean,
-    "false",
-    "Null stays null in spite of a default.",
+    "With false, the default of a field replaces null, as in Java.",
 );
-const MARKS_OPTIONAL: Key =
-    Key::new("optional.for.nullables", Type::Boolean, "false", "Protobuf: marks fields as `optional`.");
+const MARKS_OPTIONAL: Key = Key::optional(
+    "optional.for.nullables",
+    Type::Boolean,
+    "Protobuf: marks fields as `optional`. Without it, only those of values are.",
+);
 const VALIDATES: Key =
     Key::new("json.fail.invalid.schema", Type::Boolean, "false", "JSON Schema: validates each record.");
 
@@ -143,7 +145,7 @@ pub const KEYS: &[Key] = &[
     UNTYPED_AS_JSON,
     MAPPING,
     json::DECIMALS,
-    json::DEFAULTS,
+    Defaults::KEY,
 ];
 
 /// These change no record that Java delivers. They tune caches and requests, concern Java's own classes, or choose
@@ -242,9 +244,13 @@ pub fn has_chosen_nulls(settings: &Settings) -> bool {
     [MARKS_OPTIONAL, WRAPS_OPTIONAL].iter().any(|key| settings.given(key).is_some())
 }
 
-pub fn options(settings: &Settings) -> Options {
-    let mut style = Style::of(settings);
-    style.defaults &= !settings.flag(&KEEPS_NULL);
+pub fn options(settings: &Settings, is_key: bool) -> Options {
+    let mut style = Style::of(settings, is_key);
+    if settings.flag(&KEEPS_NULL) {
+        style.defaults = Defaults::Never;
+    } else if settings.given(&KEEPS_NULL).is_some() && style.defaults != Defaults::Never {
+        style.defaults = Defaults::Always;
+    }
 
     let options = Options {
         style,

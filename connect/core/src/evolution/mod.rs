@@ -26,5 +26,5 @@ pub use stamp::{
     COLUMNS_HEADER, ColumnId, Stamp, UNCHANGED_HEADER, header_text, unchanged_fields, unchanged_header,
     writer_of,
 };
-pub use types::{ALLOW_ROUNDING, ColumnType};
+pub use types::ColumnType;
 pub use unavailable::{UNAVAILABLE_TEXTS, is_unavailable};

@@ -1,17 +1,10 @@
 //! The scalar types of all sources and destinations, ordered by the values that they hold.
 
 use crate::{
-    Key, Kind, Logical, Schema, Type,
+    Kind, Logical, Schema,
     logical::{Meaning, Unit},
 };
 use serde::{Deserialize, Serialize};
-
-pub const ALLOW_ROUNDING: Key = Key::new(
-    "klamm.allow.rounding",
-    Type::Boolean,
-    "false",
-    "Accepts that a column rounds values with more digits than it holds.",
-);
 
 /// The precision of a decimal whose schema has none.
 const ASSUMED_PRECISION: i32 = 38;

@@ -8,12 +8,12 @@ pub use keys::{KEYS, UPDATES};
 use crate::{
     Built,
     fields::{field, structure},
-    parts::{DEFAULTS, Schemas, Side},
+    parts::{Schemas, Side},
     unwrap::{is_envelope, operation},
 };
 use json::Expansion;
 use klamm_connect_core::{
-    Data, DataError, Field, Header, Key, Kind, Problem, Record, Schema, Settings, Struct, Value,
+    Data, DataError, Defaults, Field, Header, Key, Kind, Problem, Record, Schema, Settings, Struct, Value,
     pattern::{Pattern, Replacement},
 };
 use std::mem::take;
@@ -37,7 +37,7 @@ struct Router {
     settings: Settings,
     placements: Vec<Placement>,
     ignores_missing: bool,
-    uses_defaults: bool,
+    defaults: Defaults,
     topics: Replacement,
     expansion: Option<Expansion>,
     schemas: Schemas,
@@ -57,7 +57,7 @@ pub fn build(settings: &Settings, _: Side) -> Built {
             .map(Placement::parse)
             .collect::<Result<_, _>>()?,
         ignores_missing: settings.choice(&keys::MISSING) == "ignore",
-        uses_defaults: settings.flag(&DEFAULTS),
+        defaults: Side::Value.defaults(settings),
         topics: Replacement::new(pattern, keys::REPLACEMENT.name, settings.text(&keys::REPLACEMENT))?,
         expansion: settings.flag(&keys::EXPAND).then(|| Expansion {
             keeps_nulls: settings.choice(&keys::NULLS) != "ignore",
@@ -161,9 +161,9 @@ impl Router {
 
     /// As in Debezium, a default can stand for null in the key, the value and the headers, but not in routing.
     fn content(&self, data: Data) -> Data {
-        let default = data.schema.as_ref().and_then(|schema| schema.default.as_ref());
+        let default = data.schema.as_ref().and_then(|schema| self.defaults.for_null(schema));
 
-        match default.filter(|_| self.uses_defaults && data.value.is_null()).cloned() {
+        match default.filter(|_| data.value.is_null()).cloned() {
             Some(value) => Data { value, ..data },
             None => data,
         }

@@ -11,10 +11,10 @@ use crate::{
     Built,
     course::{self, Course},
     fields::{Fields, field, structure},
-    parts::{DEFAULTS, Schemas, Side},
+    parts::{Schemas, Side},
 };
 use klamm_connect_core::{
-    Data, DataError, Field, Header, Kind, Problem, Record, Schema, SchemaRef, Settings, Value, java,
+    Data, DataError, Defaults, Field, Header, Kind, Problem, Record, Schema, SchemaRef, Settings, Value, java,
 };
 use metadata::Metadata;
 use std::mem::take;
@@ -37,7 +37,7 @@ struct Unwrap {
     /// The settings say what becomes of a deletion.
     has_mode: bool,
     keeps_tombstones: bool,
-    uses_defaults: bool,
+    defaults: Defaults,
     route: Option<String>,
     fields: Vec<Metadata>,
     headers: Vec<Metadata>,
@@ -80,7 +80,7 @@ pub fn build(settings: &Settings, _: Side) -> Built {
         deletions,
         has_mode: has_mode(settings),
         keeps_tombstones,
-        uses_defaults: deletions == Deletions::Rewrite && settings.flag(&DEFAULTS),
+        defaults: Side::Value.defaults(settings),
         route: settings.get(&keys::ROUTE).filter(|name| !name.is_empty()).map(str::to_owned),
         fields,
         headers,
@@ -187,7 +187,8 @@ impl Unwrap {
         let Some(name) = &self.route else { return Ok(()) };
         let Value::Struct(fields) = row else { return Err(DataError("the row has no fields".to_owned())) };
 
-        match java::or_default(&field(&fields.schema, name)?.schema, row.field(name).unwrap_or(&Value::Null))
+        match Defaults::Always
+            .apply(&field(&fields.schema, name)?.schema, row.field(name).unwrap_or(&Value::Null))
         {
             Value::String(topic) if !topic.trim().is_empty() => record.topic = topic.as_str().into(),
             Value::String(_) | Value::Null => {}
@@ -204,7 +205,7 @@ impl Unwrap {
         is_deletion: bool,
     ) -> Result<Data, DataError> {
         let is_marked = self.deletions == Deletions::Rewrite;
-        let mut row = Fields::of(row, self.uses_defaults)?;
+        let mut row = Fields::of(row, if is_marked { self.defaults } else { Defaults::Never })?;
         if is_marked {
             row.put(DELETED, Value::String(is_deletion.to_string()));
         }
@@ -233,12 +234,12 @@ impl Unwrap {
             .ok_or_else(|| DataError(format!("the header {} is not a list of fields", header.name)))?;
 
         if self.drops_from_key {
-            self.remove(&mut record.key, &names)?;
+            self.remove(&mut record.key, &names, Defaults::Always)?;
         }
-        self.remove(&mut record.value, &names)
+        self.remove(&mut record.value, &names, self.defaults)
     }
 
-    fn remove(&self, data: &mut Data, names: &[String]) -> Result<(), DataError> {
+    fn remove(&self, data: &mut Data, names: &[String], defaults: Defaults) -> Result<(), DataError> {
         let Value::Struct(row) = &data.value else { return Ok(()) };
         let mut kept = row.schema.fields().to_vec();
         kept.retain(|field| !names.contains(&field.name) || (self.keeps_required && !field.schema.optional));
@@ -246,8 +247,7 @@ impl Unwrap {
             return Ok(());
         }
 
-        // Debezium calls ReplaceField without passing on replace.null.with.default.
-        let mut fields = Fields::of(take(data), true)?;
+        let mut fields = Fields::of(take(data), defaults)?;
         fields.values.retain(|(name, _)| kept.iter().any(|field| field.name == *name));
         *data = fields.finish(|old| Ok(structure(old, kept)?.shared()))?;
         Ok(())

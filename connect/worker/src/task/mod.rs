@@ -1,11 +1,12 @@
 //! The job of a task: it moves records between a plug-in and the brokers.
 
+mod changes;
 mod clients;
 mod consumer;
 mod errors;
+mod incarnations;
 mod lineage;
 mod member;
-mod nulls;
 mod output;
 mod pipeline;
 mod positions;
@@ -58,11 +59,6 @@ pub async fn run(run: &Run) -> Result<()> {
     let start =
         async { retry!(run, CONNECTOR, resolved.plugin.start(&resolved.settings, &resolved.context)) };
     let Some(task) = run.stop.run_until_cancelled(start).await.transpose()? else { return Ok(()) };
-    if matches!(&task, Task::Source(source) if source.keeps_null()) {
-        let [worker, connector] = [&run.worker.settings.values, &resolved.settings].map(nulls::keep_null);
-        pipeline = Pipeline::new(&worker, &connector, about.takes_bytes)?;
-        pipeline.report_to(&resolved.context.remarks);
-    }
 
     tracing::info!("the task has started");
     run.report(State::Running);

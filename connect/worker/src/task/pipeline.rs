@@ -1,6 +1,7 @@
 //! The converters and transformations of one task.
 
 use super::{
+    changes,
     consumer::Received,
     errors::{Fault, Stage},
 };
@@ -10,14 +11,15 @@ use crate::{
 };
 use bytes::Bytes;
 use klamm_connect_api::{
-    Converter, Error, Misfit, Origin, Remarks, Result, SinkRecord, Surroundings, TopicSchemas, async_trait,
+    Converter, Error, Misfit, Origin, Remarks, Rest, Result, SinkRecord, Surroundings, TopicSchemas,
+    async_trait,
 };
 use klamm_connect_converters::{HeaderConverter, converter};
 use klamm_connect_core::{
-    Distortion, Header, Problem, Record, SchemaRef, Settings, common, evolution::LogPosition,
+    Distortion, Distortions, Header, Problem, Record, SchemaRef, Settings, evolution::LogPosition,
 };
 use klamm_connect_transforms::{Chain, Dropped};
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc};
 
 const BYTES: &str = "org.apache.kafka.connect.converters.ByteArrayConverter";
 const SIMPLE_HEADERS: &str = "org.apache.kafka.connect.storage.SimpleHeaderConverter";
@@ -49,7 +51,12 @@ pub struct Pipeline {
     retries: Policy,
     remarks: Remarks,
     accepted: Vec<Distortion>,
+    /// Those that the source of the last decoded record has named.
+    inherited: Distortions,
 }
+
+/// The changes that the user has not accepted, each with the path of its field.
+type Changes = BTreeSet<(Distortion, String)>;
 
 /// As in Kafka, a connector that names a converter gets none of the worker's settings for it.
 fn build<T>(
@@ -113,7 +120,6 @@ macro_rules! converted {
 impl Pipeline {
     pub fn new(worker: &Settings, connector: &Settings, takes_bytes: bool) -> Result<Self, Vec<Problem>> {
         let both = [worker, connector];
-        let accepted = connector.list(&common::ACCEPTED_CHANGES);
         let key =
             build("key.converter", both, takes_bytes, |class, settings| converter(class, settings, true));
         let value =
@@ -131,7 +137,8 @@ impl Pipeline {
                 chain,
                 retries: Policy::of_converters(connector),
                 remarks: Remarks::default(),
-                accepted: Distortion::ALL.into_iter().filter(|one| accepted.contains(&one.cause())).collect(),
+                accepted: Distortion::accepted(connector),
+                inherited: Distortions::default(),
             }),
             (key, value, headers, chain) => Err([key.err(), value.err(), headers.err(), chain.err()]
                 .into_iter()
@@ -145,16 +152,31 @@ impl Pipeline {
         self.remarks = remarks.clone();
     }
 
-    /// Follows a record that has passed. The key converter is left out: each remedy would change the bytes of a
-    /// source's keys, and many sinks ignore theirs.
-    fn count_distortions(&mut self, topic: &str) {
-        let all = self.value.0.take_distortions().0.into_iter().chain(self.chain.take_distortions().0);
+    /// Follows a record that has passed. Returns those of its key, and of its value.
+    fn take_changes(&mut self) -> [Changes; 2] {
+        let [of_key, mut of_value] = self.chain.take_distortions();
+        of_value.0.append(&mut self.inherited.0);
 
-        for (distortion, path) in all.filter(|(one, _)| !self.accepted.contains(one)) {
-            let misfit = Misfit { cause: distortion.cause(), remedy: distortion.remedy() };
-            let field = if path.is_empty() { topic.to_owned() } else { format!("{topic}.{path}") };
-            self.remarks.count_misfits(misfit, &field, 1);
+        [(of_key, self.key.0.take_distortions()), (of_value, self.value.0.take_distortions())].map(
+            |(chain, own)| {
+                own.0.into_iter().chain(chain.0).filter(|(one, _)| !self.accepted.contains(one)).collect()
+            },
+        )
+    }
+
+    /// Follows [`Pipeline::decode`]. Returns the faults of the key and of the value, if they are not exact.
+    pub(super) fn find_changes(&mut self, record: &Record, restores_rests: bool) -> [Option<Fault>; 2] {
+        let [of_key, mut of_value] = self.take_changes();
+        if !restores_rests && !self.accepted.contains(&Distortion::Overflow) {
+            of_value.extend(Rest::overflows(record).map(|field| (Distortion::Overflow, field.to_owned())));
         }
+
+        [(of_key, Stage::KeyConverter, &self.key.1), (of_value, Stage::ValueConverter, &self.value.1)].map(
+            |(changes, stage, class)| {
+                let (distortion, path) = changes.first()?;
+                Some(Fault { stage, class: class.clone(), error: distortion.refusal(path) })
+            },
+        )
     }
 
     pub fn has_dropped_truncate(&self) -> bool {
@@ -198,7 +220,21 @@ impl Pipeline {
             ValueConverter,
             self.value
         );
-        self.count_distortions(&topic);
+
+        // A changed key can be that of another row, and the right one would go to another partition.
+        let [of_key, of_value] = self.take_changes();
+        if let Some((distortion, path)) = of_key.first() {
+            return Err(Error::Fatal(format!(
+                "a key for {topic}: {} Only the last choice keeps the bytes of keys; the others need a new topic.",
+                distortion.refusal(path)
+            )));
+        }
+        for (distortion, path) in of_value {
+            let misfit = Misfit { cause: distortion.cause(), remedy: distortion.remedy() };
+            let field = if path.is_empty() { topic.to_string() } else { format!("{topic}.{path}") };
+            self.remarks.count_misfits(misfit, &field, 1);
+            headers.push(changes::header(distortion, &path));
+        }
         Ok(Outcome::Passed(Encoded { topic, partition, timestamp, key, value, headers }))
     }
 
@@ -213,11 +249,13 @@ impl Pipeline {
             KeyConverter,
             self.key
         );
-        let value = converted!(
+        let mut value = converted!(
             retry!(run, self.retries, self.value.0.decode_fetched(topic, raw.value.as_ref(), surroundings)),
             ValueConverter,
             self.value
         );
+        self.inherited = changes::undo(&raw.headers, &mut value.value);
+
         let mut headers = Vec::with_capacity(raw.headers.len());
         for header in &raw.headers {
             let data =
@@ -229,10 +267,7 @@ impl Pipeline {
         let record = Record { topic: topic.clone(), partition, timestamp, key, value, headers };
 
         Ok(match self.transform(record, Some(raw.offset.0)) {
-            Outcome::Passed(record) => {
-                self.count_distortions(topic);
-                Outcome::Passed(SinkRecord { record, origin })
-            }
+            Outcome::Passed(record) => Outcome::Passed(SinkRecord { record, origin }),
             Outcome::Filtered => Outcome::Filtered,
             Outcome::Bad(fault) => Outcome::Bad(fault),
         })

@@ -6,6 +6,7 @@
 use super::{
     consumer::{Batch, Consumer, Received, size},
     errors::{BadRecords, DeadLetters, Fault, Stage},
+    incarnations,
     pipeline::{Outcome, Pipeline},
     resync::{CopyKeeper, store_rejections},
 };
@@ -23,7 +24,7 @@ use klamm_connect_api::{
 };
 use klamm_connect_core::evolution::{UNCHANGED_HEADER, header_text, unchanged_fields};
 use klamm_types::invariant;
-use std::{ops::ControlFlow, time::Duration};
+use std::{collections::BTreeMap, ops::ControlFlow, sync::Arc, time::Duration};
 use tokio::{sync::Mutex, time::Instant};
 
 /// A call of the task ends with the record that exceeds this. Decoded JSON can take 50 times the bytes of its text.
@@ -55,6 +56,7 @@ struct Sink<'a> {
     bad_records: BadRecords,
     dead_letters: Option<DeadLetters>,
     consumer: Consumer<'a>,
+    incarnations: BTreeMap<Arc<str>, Option<Arc<str>>>,
     /// The positions at the last join.
     started: Offsets,
     consumed: Offsets,
@@ -72,6 +74,7 @@ pub async fn run(run: &Run, resolved: &Resolved, task: Box<dyn SinkTask>, pipeli
         bad_records: BadRecords::of(&resolved.settings),
         dead_letters: DeadLetters::open(run, resolved).await?,
         consumer: Consumer::new(run, resolved)?,
+        incarnations: BTreeMap::new(),
         started: Offsets::new(),
         consumed: Offsets::new(),
     };
@@ -105,6 +108,10 @@ impl Sink<'_> {
         };
         let partitions: Vec<_> = logs.keys().cloned().collect();
         if !partitions.is_empty() {
+            if self.task.lock().await.stores_origins() {
+                self.incarnations =
+                    retry!(run, BROKERS, incarnations::find(&self.resolved.context.notes, &logs))?;
+            }
             let stored = retry!(run, CONNECTOR, async { self.task.lock().await.open(&logs).await })?;
             self.consumer.deletes_rows = self.task.lock().await.deletes_rows();
             let (told, reading) = self.consumer.find_starts(&stored).await?;
@@ -202,11 +209,16 @@ impl Sink<'_> {
         let mut bytes = 0;
         while let Some(source) = raw.get(count).filter(|_| bytes < DECODED_BYTES) {
             match self.pipeline.decode(self.run, source).await? {
-                Outcome::Passed(record) => {
-                    bytes += if is_measured { record.record.memory() } else { 0 };
-                    records.push(record);
-                    sources.push(source);
-                }
+                Outcome::Passed(mut record) => match self.find_change(&record).await {
+                    Some(fault) => flow = self.handle_change(source, &fault).await?,
+                    None => {
+                        record.origin.incarnation =
+                            self.incarnations.get(&source.origin.partition.0).cloned().flatten();
+                        bytes += if is_measured { record.record.memory() } else { 0 };
+                        records.push(record);
+                        sources.push(source);
+                    }
+                },
                 Outcome::Filtered => self.count_filtered(&source.origin).await,
                 Outcome::Bad(fault) => flow = self.handle(source, &fault).await?,
             }
@@ -247,6 +259,28 @@ impl Sink<'_> {
         }
         self.count(task.as_mut(), count, taken);
         Ok(flow.map_continue(|()| count))
+    }
+
+    async fn find_change(&mut self, SinkRecord { record, .. }: &SinkRecord) -> Option<Fault> {
+        match self.pipeline.find_changes(record, self.resolved.plugin.keeps_copies()) {
+            [Some(of_key), None] => self.task.lock().await.stores_keys(&record.topic).then_some(of_key),
+            [_, of_value] => of_value,
+        }
+    }
+
+    /// Java delivers such a record, so `errors.tolerance=all` alone is no consent to lose it.
+    async fn handle_change(&mut self, source: &Received, fault: &Fault) -> Result<Flow> {
+        if self.dead_letters.is_some() {
+            return self.handle(source, fault).await;
+        }
+
+        let Origin { partition: (topic, index), offset, .. } = &source.origin;
+        let part = if matches!(fault.stage, Stage::KeyConverter) { "key" } else { "value" };
+        Ok(Flow::Break(Error::Fatal(format!(
+            "the {part} at offset {offset} of {topic}-{index}: {} errors.tolerance=all skips such records only with a \
+             dead-letter topic.",
+            fault.error
+        ))))
     }
 
     fn count_unavailable(&self, records: &[SinkRecord]) {

@@ -2,7 +2,7 @@
 
 use crate::patient::{Expected, Patient, SOON, create, findings, write};
 use klamm_advice::Severity;
-use klamm_launcher::{Process, unused_address};
+use klamm_launcher::Process;
 use klamm_sdk::ProducerSettings;
 use klamm_tools::shell;
 use klamm_types::{Offset, PartitionIndex};
@@ -17,7 +17,7 @@ use std::{
 
 pub const CONNECTOR: Expected = &[("connector-dropping-records", "sink")];
 pub const TABLE: Expected = &[("table-dropping-records", "sink")];
-pub const NULLS: Expected = &[("connector-changing-values", "source")];
+pub const OVERFLOWS: Expected = &[("connector-changing-values", "source")];
 pub const AHEAD: Expected = &[("connector-needs-attention", "sink")];
 pub const MISFITS: Expected = &[("table-changing-values", "sink")];
 pub const MISSPELLED: Expected = &[("table-needs-attention", "sink")];
@@ -29,15 +29,13 @@ const BAD: &[u8] = b"no JSON";
 struct Pipeline {
     _worker: Process,
     address: String,
-    registry: String,
     patient: Patient,
 }
 
 impl Pipeline {
     async fn start(name: &str) -> Self {
         shell::build(&["--bin", "klamm-worker"]).unwrap();
-        let registry = unused_address().unwrap();
-        let patient = Patient::running(name, 1, &format!("klamm.registry.listener={registry}")).await;
+        let patient = Patient::running(name, 1, "").await;
         create(&patient.cluster("test"), "rows", 1, 1, &[]).await;
 
         let address = patient.worker.clone();
@@ -51,7 +49,7 @@ impl Pipeline {
         let mut command = Command::new(shell::program("debug", "klamm-worker"));
         let worker = Process::spawn(command.arg("worker.properties").current_dir(&patient.folder)).unwrap();
 
-        let pipeline = Self { _worker: worker, address, registry, patient };
+        let pipeline = Self { _worker: worker, address, patient };
         pipeline.until_has("/health", "The worker is ready.");
         pipeline
     }
@@ -192,24 +190,22 @@ async fn long_test_of_a_table_whose_values_miss_their_column() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn long_test_of_a_connector_that_loses_nulls() {
-    let pipeline = Pipeline::start("null-connector").await;
-    fs::write(pipeline.patient.folder.join("in"), "a\nb\n").unwrap();
+async fn long_test_of_a_connector_that_changes_values() {
+    let pipeline = Pipeline::start("cast-connector").await;
+    fs::write(pipeline.patient.folder.join("in"), "300\n400\n").unwrap();
     let config = json!({
         "connector.class": "FileStreamSource",
         "file": "in",
         "topic": "rows",
-        "value.converter": "ProtobufConverter",
-        "value.converter.schema.registry.url": format!("http://{}", pipeline.registry),
         "transforms": "a,b",
-        "transforms.a.type": "HoistField$Value",
-        "transforms.a.field": "line",
-        "transforms.b.type": "InsertField$Value",
-        "transforms.b.partition.field": "place",
+        "transforms.a.type": "Cast$Value",
+        "transforms.a.spec": "int32",
+        "transforms.b.type": "Cast$Value",
+        "transforms.b.spec": "int8",
     });
 
     pipeline.change("PUT /connectors/source/config", &config.to_string());
-    pipeline.check(NULLS, Some("2 values of rows.place did not fit (null-as-zero)"));
+    pipeline.check(OVERFLOWS, Some("2 values of rows did not fit (overflow)"));
 }
 
 #[tokio::test(flavor = "multi_thread")]

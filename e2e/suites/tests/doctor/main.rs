@@ -53,7 +53,7 @@ fn each_rule_has_a_cluster_that_triggers_it() {
         producers::FAILING,
         connectors::CONNECTOR,
         connectors::TABLE,
-        connectors::NULLS,
+        connectors::OVERFLOWS,
         connectors::AHEAD,
         connectors::MISFITS,
         connectors::MISSPELLED,

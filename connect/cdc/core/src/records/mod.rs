@@ -51,12 +51,11 @@ struct Content {
 }
 
 impl RecordWriter {
-    pub fn new(config: &Arc<Config>, partition: Arc<Position>, run_id: String, keeps_null: bool) -> Self {
+    pub fn new(config: &Arc<Config>, partition: Arc<Position>, run_id: String) -> Self {
         let settings = &config.settings;
 
         // Debezium leaves the marker null, and relies on the converter to write its default.
-        let lacks_defaults =
-            keeps_null && !settings.0.contains_key("value.converter.replace.null.with.default");
+        let lacks_defaults = !settings.0.contains_key("value.converter.replace.null.with.default");
 
         Self {
             transactions: Transactions::new(config),

@@ -22,7 +22,6 @@ async fn stored_checkpoints_are_restored() {
         let store = Store(Mutex::new(fixture.notes.into_iter().collect()));
         let partition = Position::from_iter([("server".to_owned(), "db".into())]);
         let mut checkpoints = Checkpoints::new(Notes::new(Arc::new(store)), "source", &partition);
-        assert!(checkpoints.began_natively(true).await.unwrap());
         assert!(checkpoints.has_had_offset().await.unwrap());
 
         let restored = checkpoints.restore(&fixture.offset).await.unwrap();

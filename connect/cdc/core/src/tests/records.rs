@@ -25,7 +25,7 @@ fn update(lines: &str, unavailable: &[usize]) -> Result<Vec<Record>> {
     let mut change = Change::new(table.into(), Operation::Update { before: Some(before), after }, source);
     change.unavailable = unavailable.to_vec();
 
-    let mut writer = RecordWriter::new(&config, Arc::default(), String::new(), false);
+    let mut writer = RecordWriter::new(&config, Arc::default(), String::new());
     writer.write_event(Event::Change(change))?;
     Ok(writer.take().into_iter().map(|one| one.record).collect())
 }

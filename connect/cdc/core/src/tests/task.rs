@@ -60,7 +60,6 @@ async fn a_snapshot_resumes_and_tells_debezium_whether_it_has_ended() {
 
     pipeline.offsets.0.lock().clear();
     assert_eq!(pipeline.run("snapshot.mode=no_data", 9).await.len(), 0);
-    assert!(pipeline.start("").await.unwrap().keeps_null());
 }
 
 #[tokio::test(start_paused = true)]
@@ -76,7 +75,6 @@ async fn an_offset_of_debezium_gets_only_the_missing_snapshots() {
 
         assert_eq!(pipeline.run("table.whitelist=s.a", 9).await.len(), rows);
         assert_eq!(column(&pipeline.run("", 9).await, "after.id"), "4 5");
-        assert!(!pipeline.start("").await.unwrap().keeps_null());
     }
 }
 

@@ -2,10 +2,10 @@
 
 use super::layout::Part;
 use crate::{
-    database::{Dialect, MOST_PLACES, Parameter, SqlType},
+    database::{Column, Dialect, MOST_PLACES, Parameter, SqlType},
     rest,
 };
-use bigdecimal::{BigDecimal, ToPrimitive};
+use bigdecimal::BigDecimal;
 use klamm_connect_core::{Kind, Logical, Value, evolution::ColumnType};
 
 const MYSQL_PRECISION: u32 = 65;
@@ -53,7 +53,27 @@ pub fn widened(dialect: Dialect, column: ColumnType, field: ColumnType) -> Optio
     (wider != column).then_some(wider)
 }
 
-/// True if the column would round the value, or is too small for the number. `sent` is its parameter.
+/// The type of a column that can round values of the field.
+pub fn narrow_type(column: &Column, field: Option<ColumnType>) -> Option<ColumnType> {
+    let is_narrow = |kind: &ColumnType| field.and_then(|field| kind.join(field)) != Some(*kind);
+    column.fixed_point.or(column.column_type().filter(is_narrow))
+}
+
+/// True if a user has chosen the precision of the column, and so asks for its rounding. The sink itself creates only
+/// floats and the most digits that the database has, and no time for a plain text.
+pub fn is_declared(column: &Column, part: &Part, may_be_own: bool) -> bool {
+    match column.column_type() {
+        Some(ColumnType::Decimal { whole, scale }) => whole + scale != MYSQL_PRECISION,
+        Some(ColumnType::Time { places } | ColumnType::Timestamp { places, .. }) => {
+            places < MOST_PLACES || field_type(part) == Some(ColumnType::Text)
+        }
+        Some(ColumnType::Float | ColumnType::Double) => column.fixed_point.is_some() || !may_be_own,
+        _ => false,
+    }
+}
+
+/// True if the column would round the value. The database itself refuses a number that is too large.
+/// `sent` is its parameter.
 pub fn is_misfit(column: ColumnType, value: &Value, sent: &Parameter) -> bool {
     match (column, sent) {
         (ColumnType::Date, Parameter::Text(text)) => has_digits_after(text, &[' ', 'T'], 0),
@@ -101,26 +121,19 @@ fn number_of(value: &Value) -> Option<BigDecimal> {
 
 fn holds(column: ColumnType, number: &BigDecimal) -> bool {
     let number = number.normalized();
-    let places = number.fractional_digit_count();
     let is_same = |digits: String| digits.parse::<BigDecimal>().is_ok_and(|stored| stored == number);
 
-    let Some((whole, scale)) = column.digits() else {
-        let double: f64 = number.to_string().parse().unwrap_or(f64::NAN);
-        return match column {
-            ColumnType::Float => is_same((double as f32).to_string()) || f64::from(double as f32) == double,
-            _ => is_same(double.to_string()),
-        };
-    };
-
-    let leading = (number.digits() as i64).saturating_sub(places);
-    if places > scale.into() || leading > whole.max(1).into() {
-        return false;
+    if let Some((_, scale)) = column.digits() {
+        return number.fractional_digit_count() <= scale.into();
     }
+
+    let double: f64 = number.to_string().parse().unwrap_or(f64::NAN);
+    let single = double as f32;
     match column {
-        ColumnType::Integer { bits } => {
-            number.to_i128().is_some_and(|number| matches!(number >> (bits - 1), 0 | -1))
+        ColumnType::Float => {
+            !single.is_finite() || is_same(single.to_string()) || f64::from(single) == double
         }
-        _ => true,
+        _ => !double.is_finite() || is_same(double.to_string()),
     }
 }
 
@@ -135,8 +148,8 @@ mod tests {
 
         for (column, exact, changed) in [
             (cents, "99.9900", "0.0049"),
-            (cents, "0", "1e999999999"),
-            (ColumnType::Integer { bits: 8 }, "-128.0", "128"),
+            (cents, "1e999999999", "1e-999999999"),
+            (ColumnType::Integer { bits: 8 }, "-128.0", "1.5"),
             (ColumnType::Float, "0.1", "16777217"),
             (ColumnType::Double, "0.1", "9007199254740993"),
             (ColumnType::Date, "0044-03-15 00:00:00.000000 BC", "2024-02-29 00:00:01"),

@@ -1,10 +1,7 @@
 //! The settings of the sink.
 
 use crate::database::{ATTEMPTS, CALENDAR, CREDENTIALS, DIALECT, MAPPING, PASSWORD, TIME_ZONE, URL, USER};
-use klamm_connect_core::{
-    Key, Type,
-    evolution::{ALLOW_ROUNDING, REVIEWED},
-};
+use klamm_connect_core::{Defaults, Key, Type, evolution::REVIEWED};
 
 const COUNT: Type = Type::Int(0, i32::MAX as i64);
 
@@ -33,12 +30,6 @@ pub const DELETE: Key = Key::new(
     "false",
     "A record without a value deletes its row. It needs pk.mode=record_key.",
 );
-pub const CHECK_KEYS: Key = Key::new(
-    "klamm.check.keys",
-    Type::Boolean,
-    "true",
-    "Reports a MySQL upsert into the row of another key, and counts updates that match no row or several.",
-);
 pub const TABLE: Key = Key::new(
     "table.name.format",
     Type::String,
@@ -66,12 +57,6 @@ pub const NORMALIZE: Key = Key::new(
     Type::Boolean,
     "false",
     "Replaces all but letters and digits in the name of a table with `_`, also dots.",
-);
-pub const DEFAULTS: Key = Key::new(
-    "replace.null.with.default",
-    Type::Boolean,
-    "true",
-    "Writes the default of a field's schema instead of null.",
 );
 pub const DATE_ZONE: Key = Key::optional(
     "date.timezone",
@@ -103,17 +88,15 @@ pub const ALL: &[Key] = &[
     PK_FIELDS,
     FIELDS,
     DELETE,
-    CHECK_KEYS,
     TABLE,
     CREATE,
     EVOLVE,
     REVIEWED,
-    ALLOW_ROUNDING,
     BATCH,
     QUOTE,
     AIVEN_QUOTE,
     NORMALIZE,
-    DEFAULTS,
+    Defaults::KEY,
     TIME_ZONE,
     ATTEMPTS,
     DIALECT,

@@ -16,10 +16,10 @@ use crate::{
 };
 use klamm_connect_api::SinkRecord;
 use klamm_connect_core::{
-    SchemaRef, Settings,
+    Defaults, Distortion, SchemaRef, Settings,
     evolution::{
-        ALLOW_ROUNDING, COLUMNS_HEADER, ColumnType, DeclaredField, Identity, Stamp, Target as StatedTarget,
-        UNCHANGED_HEADER, header_text, is_unavailable, unchanged_fields,
+        COLUMNS_HEADER, ColumnType, DeclaredField, Identity, Stamp, Target as StatedTarget, UNCHANGED_HEADER,
+        header_text, is_unavailable, unchanged_fields,
     },
 };
 use std::sync::Arc;
@@ -37,8 +37,9 @@ pub struct Plan {
     /// One for each column of the target.
     bindings: Vec<Binding>,
     available: Vec<Part>,
-    uses_defaults: bool,
+    defaults: Defaults,
     allows_rounding: bool,
+    creates_tables: bool,
     key_schema: Option<SchemaRef>,
     value_schema: Option<SchemaRef>,
     stamp_text: Option<String>,
@@ -58,7 +59,7 @@ pub struct Basis {
 
 struct Binding {
     part: Part,
-    /// The type of the column, if it does not hold each value of the field and its rounding is to be counted.
+    /// The type of the column, if it does not hold each value of the field and no user has asked for its rounding.
     narrow_type: Option<ColumnType>,
     is_retyped: bool,
 }
@@ -107,8 +108,9 @@ impl Plan {
             replaces_rows,
             bindings: Vec::new(),
             available,
-            uses_defaults: settings.flag(&keys::DEFAULTS),
-            allows_rounding: settings.flag(&ALLOW_ROUNDING),
+            defaults: Defaults::of(settings, false),
+            allows_rounding: Distortion::Rounded.is_accepted(settings),
+            creates_tables: settings.flag(&keys::CREATE),
             key_schema: record.record.key.schema.clone(),
             value_schema: record.record.value.schema.clone(),
             stamp_text: stamp_text(record).map(str::to_owned),
@@ -133,13 +135,12 @@ impl Plan {
                 return Err(Failure::new(Cause::Row, why));
             }
 
-            let is_narrow =
-                |kind: &ColumnType| fit::field_type(part).and_then(|field| kind.join(field)) != Some(*kind);
+            // With `auto.evolve`, a column must follow its field, also if the database refuses to widen it.
+            let may_be_own = self.creates_tables || history.owns(name);
             self.bindings.push(Binding {
                 part: Part::clone(part),
-                narrow_type: column
-                    .fixed_point
-                    .or(column.column_type().filter(is_narrow))
+                narrow_type: fit::narrow_type(column, fit::field_type(part))
+                    .filter(|_| history.is_retyped(name) || !fit::is_declared(column, part, may_be_own))
                     .filter(|_| !self.allows_rounding),
                 is_retyped: history.is_retyped(name) || history.is_set_aside(name),
             });
@@ -192,7 +193,21 @@ impl Plan {
         Ok(row)
     }
 
-    /// Returns the parameter for one column of the target, and whether the column would round it.
+    /// The reason why the table cannot take the row as it is.
+    pub fn refusal(&self, row: &Row) -> Option<String> {
+        let at = *row.rounded.first()?;
+        let name = &self.bindings[at].part.name;
+
+        Some(match row.cells[at] {
+            Parameter::Null => format!(
+                "field {name}: it is null, which its column does not allow. Allow NULL there, or set \
+                 replace.null.with.default=true to write the field's default."
+            ),
+            _ => Distortion::Rounded.refusal(name).0,
+        })
+    }
+
+    /// Returns the parameter for one column of the target, and whether the column could take only another value.
     pub fn cell(
         &self,
         at: usize,
@@ -203,8 +218,12 @@ impl Plan {
         let column = &self.target.columns[at];
 
         let value = part.value(record);
-        let default = part.schema.default.as_ref().filter(|_| self.uses_defaults && value.is_null());
-        let value = default.unwrap_or(&value);
+        let value = self.defaults.apply(&part.schema, &value);
+        let lacks_default =
+            value.is_null() && part.schema.default.is_some() && self.defaults != Defaults::Never;
+        if lacks_default && (part.is_key || !(column.is_nullable || column.is_auto_increment)) {
+            return Ok((Parameter::Null, true));
+        }
         if part.is_key && value.is_null() {
             return Err(Failure::new(
                 Cause::Row,

@@ -19,7 +19,7 @@ use crate::{
 };
 use klamm_connect_api::{Context, Remarks, SinkRecord};
 use klamm_connect_core::{
-    Settings, common,
+    Distortion, Settings, common,
     evolution::{
         self, Alteration, Arrival, Backfill, DeclaredField, History, Identity, Moment, Role, Stamp,
         Transition,
@@ -286,7 +286,6 @@ impl Planner {
             plan.bind(&table, &named, &TableState::default())?;
         }
         self.check_key(table.connection, &mut plan.target).await?;
-        self.check_defaults(record, &parts);
         Ok(plan)
     }
 
@@ -445,42 +444,22 @@ impl Planner {
     /// rows without an error.
     async fn check_key(&self, connection: &mut Connection, target: &mut Target) -> Result<(), Failure> {
         let is_exposed = target.dialect == Dialect::MySql && target.action == Action::Upsert;
-        if !is_exposed || target.columns.is_empty() || !self.settings.flag(&keys::CHECK_KEYS) {
+        if !is_exposed || target.columns.is_empty() || Distortion::OtherRow.is_accepted(&self.settings) {
             return Ok(());
         }
 
         let key: BTreeSet<String> = target.conflict.iter().cloned().collect();
-        target.is_guarded = connection.unique_keys(&target.table).await?.is_none_or(|all| all.contains(&key));
-
-        let subject = format!("key of {}", target.table);
-        if target.is_guarded {
-            self.remarks.withdraw(&subject);
-        } else {
-            let problem = format!(
-                "{} has no unique key on ({}), so a record can duplicate its row or overwrite another",
-                target.table,
-                target.conflict.join(", ")
-            );
-            let remedy = "Make these columns the primary key and reset the offsets of the sink, or set pk.fields. If \
-                          the table's own keys identify the rows, set klamm.check.keys=false.";
-            self.remarks.notify(&subject, problem, remedy);
+        let unique = connection.unique_keys(&target.table).await?;
+        if unique.is_some_and(|all| !all.iter().any(|one| one.is_subset(&key))) {
+            let (table, key) = (&target.table, target.conflict.join(", "));
+            return Err(Failure::other(format!(
+                "{table} has no unique key on ({key}). {}",
+                Distortion::OtherRow.remedy()
+            )));
         }
+
+        target.is_guarded = true;
         Ok(())
-    }
-
-    /// The converter may have replaced NULL already, so only the schema shows the danger.
-    fn check_defaults(&self, record: &SinkRecord, parts: &[Part]) {
-        if is_database_row(record)
-            && !self.settings.0.contains_key(keys::DEFAULTS.name)
-            && let Some(part) =
-                parts.iter().find(|part| part.schema.optional && part.schema.default.is_some())
-        {
-            let problem =
-                format!("NULL in {}.{} is written as the column's default", record.record.topic, part.name);
-            let remedy = "Set replace.null.with.default=false in this sink, in its transforms, and in the value \
-                          converters of source and sink. Then take a new snapshot. Set it to true to keep defaults.";
-            self.remarks.notify("defaults", problem, remedy);
-        }
     }
 }
 

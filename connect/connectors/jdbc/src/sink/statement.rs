@@ -43,7 +43,7 @@ pub struct Target {
 pub struct Row {
     pub index: usize,
     pub cells: Vec<Parameter>,
-    /// The positions of the cells that their columns do not hold exactly.
+    /// The positions of the cells that their columns would round, or could take only as a default.
     pub rounded: Vec<usize>,
 }
 

@@ -71,6 +71,14 @@ impl SinkTask for Task {
         true
     }
 
+    fn stores_keys(&self, _topic: &str) -> bool {
+        self.settings.choice(&keys::PK_MODE) == "record_key"
+    }
+
+    fn stores_origins(&self) -> bool {
+        self.settings.choice(&keys::PK_MODE) == "kafka"
+    }
+
     fn deletes_rows(&self) -> bool {
         self.settings.flag(&keys::DELETE)
     }
@@ -161,7 +169,7 @@ impl Task {
         let encoder = Encoder::new(&settings, &address);
         Self {
             planner: Planner::new(settings.clone(), address.clone(), context),
-            misfits: Misfits::new(&settings, context.remarks.clone()),
+            misfits: Misfits::new(context.remarks.clone()),
             locked: None,
             must_recall: settings.flag(&keys::EVOLVE),
             settings,
@@ -256,9 +264,6 @@ impl Task {
                 connection.commit().await?;
                 rejects.rejected.sort_by_key(|rejected| rejected.index);
                 runs.iter().for_each(|run| self.misfits.report(run, &rejects.rejected));
-                for (table, index) in &rejects.overwrites {
-                    self.misfits.report_overwrite(table, &records[*index].origin);
-                }
                 return Ok(rejects.rejected);
             }
 
@@ -299,7 +304,7 @@ impl Task {
                 plan => plan?,
             };
             if !runs.last().is_some_and(|run| Arc::ptr_eq(&run.plan, &plan)) {
-                runs.push(Run { plan, rows: Vec::new(), orphans: Vec::new(), unmatched: 0 });
+                runs.push(Run { plan, rows: Vec::new(), orphans: Vec::new() });
             }
             let run = runs.last_mut().expect("there is one for the plan");
             match run.plan.row(&self.encoder, record, index) {
@@ -311,7 +316,10 @@ impl Task {
                         format!("the row is larger than the {largest} bytes that the server accepts"),
                     )?;
                 }
-                Ok(row) => run.rows.push(row),
+                Ok(row) => match run.plan.refusal(&row) {
+                    Some(why) => rejects.add_change(index, why)?,
+                    None => run.rows.push(row),
+                },
             }
         }
         Ok(())

@@ -9,9 +9,9 @@ use super::{
     plan::Plan,
     statement::{Action, GUARD_ERROR, Row, Target},
 };
-use crate::database::{Cause, Connection, Dialect, Failure, TableName};
+use crate::database::{Cause, Connection, Dialect, Failure};
 use klamm_connect_api::{Rejected, SinkRecord};
-use klamm_connect_core::{DataError, Settings, common};
+use klamm_connect_core::{DataError, Distortion, Settings, common};
 use std::sync::Arc;
 
 const CHECK_CONSTRAINTS: &str = "SET CONSTRAINTS ALL IMMEDIATE";
@@ -26,8 +26,6 @@ pub struct Run {
     pub rows: Vec<Row>,
     /// The positions of the records with an unchanged value that have found no row to keep it.
     pub orphans: Vec<usize>,
-    /// How many rows its updates have found more or less than one for each record.
-    pub unmatched: u64,
 }
 
 /// Leaves the transaction open.
@@ -69,13 +67,12 @@ async fn write_runs(
     most: usize,
     mut rejects: Option<&mut Rejects<'_>>,
 ) -> Result<(), Failure> {
-    for Run { plan, rows, orphans, unmatched } in runs {
+    for Run { plan, rows, orphans } in runs {
         // An upsert that leaves out a NOT NULL column fails even if its row exists.
         let is_partial =
             plan.target.action == Action::Upsert && plan.replaces_rows && !plan.unavailable.is_empty();
         let update = is_partial.then(|| plan.target.with_action(Action::Update));
         orphans.clear();
-        *unmatched = 0;
 
         if let Some((target, positions)) = &plan.adoption {
             adopt(connection, target, positions, rows, most).await?;
@@ -95,12 +92,11 @@ async fn write_runs(
 
             let (first, rest) = rows.split_at(count.max(1));
             if let Some(rejects) = &mut rejects {
-                *unmatched += write_rows(connection, target, first, rejects).await?;
+                write_rows(connection, target, first, rejects).await?;
             } else if let Some(statement) = target.statement(first) {
                 let outcome = connection.execute(statement).await;
-                let found = outcome
+                outcome
                     .map_err(|failure| failure.during(format_args!("cannot write to {}", target.table)))?;
-                *unmatched += found.abs_diff(first.len() as u64);
             }
             rows = rest;
         }
@@ -136,40 +132,28 @@ async fn exist(connection: &mut Connection, target: &Target, rows: &[Row]) -> Re
     Ok(connection.row(statement).await?.text(0)?.parse().is_ok_and(|found: usize| found >= rows.len()))
 }
 
-/// Returns their share of [`Run::unmatched`].
 async fn write_rows(
     connection: &mut Connection,
     target: &Target,
     rows: &[Row],
     rejects: &mut Rejects<'_>,
-) -> Result<u64, Failure> {
-    let mut unmatched = 0;
+) -> Result<(), Failure> {
     let mut pending = vec![rows];
     while let Some(rows) = pending.pop() {
         let Some(statement) = target.statement(rows) else { continue };
         connection.set_savepoint().await?;
-        let mut outcome = connection.execute(statement).await;
-
-        // A refusal would fail each replay in which a unique value has passed from one row to another.
-        if target.is_guarded
-            && outcome.as_ref().is_err_and(|failure| failure.message == GUARD_ERROR)
-            && let Some(unguarded) = (Target { is_guarded: false, ..target.clone() }).statement(rows)
-        {
-            outcome = connection.execute(unguarded).await;
-            rejects.overwrites.extend(outcome.is_ok().then(|| (target.table.clone(), rows[0].index)));
-        }
-
-        let failure = match outcome {
-            Ok(found) => {
-                unmatched += found.abs_diff(rows.len() as u64);
-                None
-            }
+        let failure = match connection.execute(statement).await {
+            Ok(_) => None,
             Err(failure) if failure.cause == Cause::Row => Some(failure),
             Err(failure) => return Err(failure.during(format_args!("cannot write to {}", target.table))),
         };
         connection.end_savepoint(failure.is_none()).await?;
         match (failure, rows) {
             (None, _) => {}
+            (Some(failure), [row]) if target.is_guarded && failure.message == GUARD_ERROR => {
+                let why = format!("another row of {} has one of its unique values", target.table);
+                rejects.add_change(row.index, format!("{why}. {}", Distortion::OtherRow.remedy()))?;
+            }
             (Some(failure), [row]) => {
                 let is_duplicate = DUPLICATES.iter().any(|start| failure.message.starts_with(start));
                 let hint = if is_duplicate && target.action == Action::Upsert { STALE_ROW } else { "" };
@@ -181,7 +165,7 @@ async fn write_rows(
             }
         }
     }
-    Ok(unmatched)
+    Ok(())
 }
 
 pub struct Rejects<'a> {
@@ -189,31 +173,37 @@ pub struct Rejects<'a> {
     is_tolerant: bool,
     /// As in Java, a row is left out only if it leaves a trace. One missing column would drop all rows.
     is_reported: bool,
+    has_dead_letters: bool,
     pub rejected: Vec<Rejected>,
-    /// The table and the first record of each statement that has overwritten the row of another key.
-    pub overwrites: Vec<(TableName, usize)>,
 }
 
 impl<'a> Rejects<'a> {
     pub fn new(settings: &Settings, records: &'a [SinkRecord]) -> Self {
+        let has_dead_letters = settings.read(&common::DEAD_LETTER_TOPIC).is_some();
         Self {
             records,
             is_tolerant: settings.choice(&common::TOLERANCE) == "all",
-            is_reported: settings.flag(&common::LOG_ENABLE)
-                || !settings.text(&common::DEAD_LETTER_TOPIC).is_empty(),
+            is_reported: settings.flag(&common::LOG_ENABLE) || has_dead_letters,
+            has_dead_letters,
             rejected: Vec::new(),
-            overwrites: Vec::new(),
         }
     }
 
-    /// A task that fails must not commit the other rows, because it gets them again after its restart.
     pub fn add(&mut self, index: usize, why: String) -> Result<(), Failure> {
-        if !self.is_tolerant || !self.is_reported {
-            let hint = if self.is_tolerant {
-                " (errors.tolerance=all skips it only with a dead-letter topic or errors.log.enable=true)"
-            } else {
-                ""
-            };
+        self.add_if(self.is_reported, "a dead-letter topic or errors.log.enable=true", index, why)
+    }
+
+    /// For a row that Java would write with another value. A line in the log is no consent to lose it.
+    pub fn add_change(&mut self, index: usize, why: String) -> Result<(), Failure> {
+        self.add_if(self.has_dead_letters, "a dead-letter topic", index, why)
+    }
+
+    /// A task that fails must not commit the other rows, because it gets them again after its restart.
+    fn add_if(&mut self, has_trace: bool, trace: &str, index: usize, why: String) -> Result<(), Failure> {
+        if !self.is_tolerant || !has_trace {
+            let hint =
+                self.is_tolerant.then(|| format!(" (errors.tolerance=all skips it only with {trace})"));
+            let hint = hint.unwrap_or_default();
             let origin = &self.records[index].origin;
             let ((topic, partition), offset) = (&origin.partition, origin.offset);
             return Err(Failure::other(format!(

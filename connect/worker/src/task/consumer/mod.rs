@@ -248,7 +248,7 @@ impl<'a> Consumer<'a> {
                 let generation = lineage.generation_at(PartitionIndex(partition.1), record.offset);
                 self.pass(&partition, offset, offset + 1);
 
-                let origin = Origin { partition, offset, log, leader_epoch, generation, logged: None };
+                let origin = Origin { partition, offset, log, leader_epoch, generation, ..Origin::default() };
                 batch.records.push(Received { origin, record });
             } else {
                 let next = rest.next;

@@ -9,7 +9,6 @@ use crate::{
     job::Run,
     task::{
         consumer::Received,
-        nulls,
         pipeline::{Encoded, Outcome, Pipeline},
     },
     worker::{Resolved, now_ms},
@@ -58,17 +57,11 @@ impl<'a> TableRows<'a> {
         let reader =
             reader.map_err(of_source)?.ok_or_else(|| Error::Fatal("the source has no tables".to_owned()))?;
 
-        let of_source = if reader.keeps_null() {
-            let [worker, connector] = [&run.worker.settings.values, &source.settings].map(nulls::keep_null);
-            Pipeline::new(&worker, &connector, false)?
-        } else {
-            pipeline_of(run, source)?
-        };
         Ok(Self {
             run,
             request,
             reader,
-            of_source,
+            of_source: pipeline_of(run, source)?,
             of_sink: pipeline_of(run, sink)?,
             read_at: Instant::now(),
         })
