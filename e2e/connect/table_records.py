@@ -60,6 +60,8 @@ def equals(sent, found, may_be_widened):
         case list(), list():
             pairs = zip(sent, found, strict=False)
             return len(sent) == len(found) and all(equals(*pair, may_be_widened) for pair in pairs)
+        case (list() | bool(), str()) if may_be_widened:
+            return equals(sent, parse(found), may_be_widened)
         case bytes(), str():
             return sent == base64.b64decode(found)
         case datetime.date(), str():

@@ -199,13 +199,13 @@ def test_replica_identities(capture):
     assert [json.loads(key)["payload"] for key in keys(capture, "coded")] == [{"code": 5}] * 3
 
 
-def test_what_records_lack_is_reported(capture):
+def test_a_header_has_what_records_lack_unless_the_task_is_to_fail(capture):
     capture.run("alter table items add shape box, add price numeric(5,2) not null default 'NaN'")
     capture.start()
 
-    capture.wait_until_raised(ATTENTION, r"shape \(unknown type\)")
     assert rows(capture, "items")[0]["price"] is None
-    capture.wait("the value is counted", lambda: "not-a-decimal" in capture.worker.call("GET", "/metrics")[1])
+    header = dict(capture.cluster.consume(capture.topic())[0].headers())["__klamm.values"]
+    assert header == b"v1;value.after.shape=unknown-type;value.after.price=not-a-decimal=NaN"
     capture.worker.stop()
 
     capture.start({"event.converting.failure.handling.mode": "fail"})

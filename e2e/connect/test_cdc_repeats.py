@@ -118,12 +118,11 @@ def test_a_cascade_through_uncaptured_tables_starts_a_resync(capture):
 
 
 @pytest.mark.parametrize("kind", ["postgres", "mariadb"])
-def test_a_heartbeat_query_and_accepted_zero_dates_fail_no_check(capture):
+def test_a_heartbeat_query_and_zero_dates_fail_no_check(capture):
     table = capture.including("items")["table.include.list"]
     settings = {"heartbeat.interval.ms": 500, "heartbeat.action.query": f"update {table} set note = 'beat'"}
     if not capture.is_postgres:
         capture.run("alter table items add posted datetime not null default '0000-00-00'")
-        settings["klamm.allow.zero.dates"] = True
 
     capture.start(settings)
     capture.wait("the statement runs", lambda: ("u", 1) in capture.changes())

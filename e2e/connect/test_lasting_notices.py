@@ -62,7 +62,7 @@ def test_changed_values_outlast_kills_failures_and_fewer_tasks(tmp_path, cluster
 
 def test_misfits_of_a_table_last_until_their_column_is_corrected(tmp_path, cluster):
     cluster.create_topic("plain")
-    cluster.produce("plain", ['{"a":false,"b":false}', '{"a":1.5,"b":2.5}'])
+    cluster.produce("plain", ['{"a":0.5,"b":0.5}', '{"a":0.10000000000000000001,"b":0.10000000000000000001}'])
     table = LakeTable(tmp_path, "plain", "Delta")
     worker = Worker(tmp_path, cluster, [table.connector]).start()
     eventually("the rows are committed", lambda: len(table.read()) == 2)

@@ -68,7 +68,7 @@ def check(sinks, workload, replica):
         if isinstance(workload.source, Movable):
             problems = (notice["problem"] for notice in losses(workload.source.worker, "source", "notices"))
             text = " ".join([text, *(problem for problem in problems if workload.table in problem)])
-        return re.search(rf"\b{name}\b(?! has become a string)", text)
+        return re.search(rf"\b{name}\b", text)
 
     differences = replica.differences(workload.rows(), workload.truncated)
     print(replica.name, "differs in", list(differences))

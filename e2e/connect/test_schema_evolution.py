@@ -160,9 +160,9 @@ def test_a_fixed_type_brings_values_back_from_the_overflow(tmp_path, cluster, fo
     first = {"id": 1, "item": {"price": False, "n": 1}, "tags": [1], "labels": {"a": 1}, "qty": 1}
     second = {"id": 2, "item": {"price": 2.5, "n": 2}, "tags": [2, "x"], "labels": {"b.c": 2}, "qty": 2}
     cluster.produce("plain", map(json.dumps, [first, second]))
-    table = LakeTable(tmp_path, "plain", format)
+    table = LakeTable(tmp_path, "plain", format, klamm_accept_changed_values="type-mismatch")
     worker = Worker(tmp_path / "worker", cluster, [table.connector]).start()
-    wait_for_complaint(worker, table, "plain.item.price", "plain.tags.element", "table.column.types")
+    expect(worker, [table], id=[1, 2], tags=[[1], [2, None]])
 
     types = "item.price:decimal(12,4), tags.element:string, labels:map, later:map"
     table.configure(worker, {"table.column.types": types, "table.column.renames": "qty:total"})
@@ -209,7 +209,7 @@ def test_columns_that_a_user_renames_or_drops_stay_so(tmp_path, cluster):
     eventually("the task stops", lambda: "rename `key` back" in str(worker.tasks(table.name)))
 
 
-def test_a_decimal_becomes_a_string_with_a_notice_unless_an_earlier_version_created_it(tmp_path, cluster):
+def test_a_decimal_becomes_a_string_also_if_an_earlier_version_created_it(tmp_path, cluster):
     def send(id, value, *names):
         digits = base64.b64encode(value.to_bytes(20)).decode()
         cluster.produce("long", [event(id, **dict.fromkeys(names, (decimal(65, 30), digits)))])
@@ -226,8 +226,7 @@ def test_a_decimal_becomes_a_string_with_a_notice_unless_an_earlier_version_crea
     worker.start()
     send(1, 10**30, "old", "new")
     send(2, 10**30 + 1, "old", "new")
-    assert (None, f"1.{1:030}") in [(row["old"], row["new"]) for row in table.read()]
-    wait_for_complaint(worker, table, "long.new has become a string", "'field': 'long.old'")
+    assert (f"1.{1:030}",) * 2 in [(row["old"], row["new"]) for row in table.read()]
 
 
 @pytest.mark.parametrize("server", SERVERS)

@@ -198,7 +198,12 @@ def from_bigquery(text, expected):
 
 
 def from_table(value, expected):
-    """Delta and Hudi have no type for a time of day."""
+    """Delta and Hudi have no type for a time of day, and no format has one for 39 digits or 25 hours."""
+    if isinstance(value, str) and isinstance(expected, Decimal):
+        return Decimal(value)
+    if isinstance(value, str) and isinstance(expected, timedelta):
+        hours, minutes, seconds = map(float, value.split(":"))
+        return timedelta(hours=hours, minutes=minutes, seconds=seconds)
     return from_json(value, expected) if isinstance(expected, time | timedelta) and isinstance(value, int) else value
 
 
@@ -249,9 +254,8 @@ def test_lakehouse(tmp_path, cluster, pipeline):
         location = table_readers.wait_for(pipeline.worker, connector, rows=2)["location"]
         rows = readers[-1](location)
 
-        # No table format has more than 38 digits.
-        changed = {"decimal(65,30)": None} | ({"time": None} if name == "Iceberg" else {"time(6)": CLOCK})
-        wrong += pipeline.differences(connector["name"], rows, from_table, changed, is_reported=True)
+        changed = {} if name == "Iceberg" else {"time(6)": CLOCK}
+        wrong += pipeline.differences(connector["name"], rows, from_table, changed)
         [rest] = [row["_kafka_rest"] for row in rows if row["id"] == 1]
         assert str(WIDEST) in rest and ("12:34:56.789001" in rest) == (name != "Iceberg")
     assert not wrong, "\n".join(wrong)

@@ -23,7 +23,9 @@ pub fn check_connector(about: &About, settings: &Settings) -> Vec<Problem> {
 }
 
 fn check_accepted_changes(settings: &Settings) -> Option<Problem> {
-    let known = Distortion::ALL.map(Distortion::cause);
+    let known =
+        [&Distortion::ALL.map(Distortion::cause)[..], &klamm_connect_core::carried::Cause::ACCEPTABLE]
+            .concat();
     let has_unknown = settings.list(&common::ACCEPTED_CHANGES).iter().any(|cause| !known.contains(cause));
     has_unknown
         .then(|| Problem::warning(common::ACCEPTED_CHANGES.name, format!("knows only {}", known.join(", "))))

@@ -3,6 +3,7 @@
 //! This crate does no I/O and reads no clock.
 
 pub mod calendar;
+pub mod carried;
 pub mod common;
 pub mod dates;
 mod defaults;

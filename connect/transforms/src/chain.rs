@@ -1,6 +1,8 @@
 //! The transformations of one connector, each with its predicate.
 
-use crate::{Class, PREDICATES, Step, StepContext, TRANSFORMATIONS, outbox, parts::Side, unwrap};
+use crate::{
+    Class, PREDICATES, Step, StepContext, TRANSFORMATIONS, carried::Probe, outbox, parts::Side, unwrap,
+};
 use klamm_connect_core::{
     Data, DataError, Distortion, Distortions, Key, Problem, Record, Settings, Severity, Type, Value, common,
     misspelled_class, nearest, resolve_class, unknown_settings,
@@ -140,9 +142,13 @@ impl Chain {
             }
 
             let dropped = drops.filter(|kind| kind.matches(&record.value));
+            let probe = Probe::of(&record);
             if !step(&mut record, &mut self.context).map_err(failure)? {
                 self.dropped = dropped;
                 return Ok(None);
+            }
+            if let Some(probe) = probe {
+                probe.follow(class, step, offset, &mut record);
             }
         }
         Ok(Some(record))

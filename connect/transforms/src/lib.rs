@@ -2,6 +2,7 @@
 //!
 //! This crate does no I/O and reads no clock.
 
+mod carried;
 mod cast;
 mod chain;
 mod course;

@@ -3,6 +3,7 @@
 
 pub mod alterations;
 mod bugs;
+pub mod carried;
 mod checkpoint;
 mod config;
 pub mod coverage;

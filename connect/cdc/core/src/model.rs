@@ -27,7 +27,8 @@ impl fmt::Display for TableName {
 #[derive(Clone, Debug, PartialEq)]
 pub struct Table {
     pub name: TableName,
-    /// With Debezium's schemas, before column filters and masks.
+    /// With Debezium's schemas, before column filters and masks. One that Debezium leaves out has
+    /// [`UNKNOWN_TYPE`](klamm_connect_core::carried::UNKNOWN_TYPE).
     pub columns: Vec<Field>,
     /// The declared length of each column, as far as it is known. Hashes are cut to it.
     pub lengths: Vec<Option<u32>>,
@@ -44,7 +45,7 @@ impl Table {
     }
 }
 
-/// One value for each of [`Table::columns`].
+/// One value for each of [`Table::columns`], or a [pair](crate::carried).
 pub type Row = Vec<Value>;
 
 /// The key of a row, in a form that only the database's side reads. It is stored with the offset.

@@ -5,7 +5,6 @@ use crate::{
     error::{Error, Result},
     values::Codec,
 };
-use klamm_connect_api::Misfit;
 use klamm_connect_core::{Field, Key, Type, Value};
 use std::sync::Arc;
 
@@ -15,33 +14,28 @@ pub struct Mapping {
     pub modes: klamm_cdc::Mapping,
     /// `bigint.unsigned.handling.mode=precise`.
     pub precise_unsigned_bigint: bool,
-    pub allows_zero_dates: bool,
+    /// The user has chosen `long`, and so negative numbers from 2^63.
+    pub wraps_unsigned_bigint: bool,
 }
 
 impl Mapping {
-    pub const UNSIGNED_BIGINT: Key = Key::new(
+    pub const UNSIGNED_BIGINT: Key = Key::optional(
         "bigint.unsigned.handling.mode",
         Type::Choice(&["long", "precise"]),
-        "long",
-        "The type for BIGINT UNSIGNED columns: int64, which refuses larger values, or a decimal.",
-    );
-    pub const ZERO_DATES: Key = Key::new(
-        "klamm.allow.zero.dates",
-        Type::Boolean,
-        "false",
-        "Accepts that a zero date becomes null, or in a NOT NULL column its default. Otherwise a health check fails.",
+        "The type for BIGINT UNSIGNED: int64, which is negative from 2^63, or a decimal. Without it, the type is \
+         int64, and a header has the larger values.",
     );
 
     #[must_use]
     pub fn of(config: &klamm_cdc::Config) -> Self {
-        let precise_unsigned_bigint = config.settings.choice(&Self::UNSIGNED_BIGINT) == "precise";
-        let allows_zero_dates = config.settings.flag(&Self::ZERO_DATES);
-        Self { modes: config.mapping, precise_unsigned_bigint, allows_zero_dates }
+        let mode = config.settings.choice(&Self::UNSIGNED_BIGINT);
+        Self {
+            modes: config.mapping,
+            precise_unsigned_bigint: mode == "precise",
+            wraps_unsigned_bigint: mode == "long",
+        }
     }
 }
-
-/// Is told of each value that was replaced, with the name of its column.
-pub(crate) type Observer = Arc<dyn Fn(Misfit, &str) + Send + Sync>;
 
 pub struct Columns {
     pub(crate) table: Arc<Table>,
@@ -69,16 +63,6 @@ impl Columns {
             columns.codecs.push(codec);
         }
         Ok(columns)
-    }
-
-    /// Reports each value that is replaced, such as a zero date, with the name of its column.
-    #[must_use]
-    pub fn on_misfit(mut self, observer: impl Fn(Misfit, &str) + Send + Sync + 'static) -> Self {
-        let observer: Observer = Arc::new(observer);
-        for codec in &mut self.codecs {
-            codec.observer = Some(observer.clone());
-        }
-        self
     }
 
     #[must_use]

@@ -41,6 +41,37 @@ impl RowDecoder {
         Ok(Self { cells: logged.iter().map(|column| column.storage).collect(), codecs })
     }
 
+    /// Returns a query for the members of each column in which a `?` may stand for an emoji, with its position.
+    ///
+    /// No statement lists them in another character set than utf8mb3. But a recursive table has the types of its first
+    /// part, so it converts the number of a member as the column does. The query reads no row of `table`.
+    #[must_use]
+    pub fn label_queries(&self, table: &str) -> Vec<(usize, String)> {
+        let uncertain =
+            self.codecs.iter().enumerate().filter(|(_, codec)| codec.is_wanted && codec.has_uncertain_labels);
+        let queries = uncertain.map(|(position, Codec { column, .. })| {
+            let number = if column.kind == Type::Set { "1 << n" } else { "n + 1" };
+            let sql = format!(
+                "WITH RECURSIVE m (n, v) AS (SELECT 0, t.`{}` FROM (SELECT 1) one LEFT JOIN {table} t ON FALSE \
+                 UNION ALL SELECT n + 1, {number} FROM m WHERE n < {}) SELECT v FROM m WHERE n > 0 ORDER BY n",
+                column.name.replace('`', "``"),
+                column.labels.len()
+            );
+            (position, sql)
+        });
+        queries.collect()
+    }
+
+    /// Takes the result of a [query](Self::label_queries). Returns false if the column has other members by now.
+    pub fn learn_labels(&mut self, position: usize, labels: Vec<String>) -> bool {
+        let codec = &mut self.codecs[position];
+        let shown = |label: &String| label.replace(|one: char| one.len_utf8() == 4, "?");
+
+        let is_same = labels.iter().map(shown).eq(codec.column.labels.iter().map(shown));
+        codec.true_labels = if is_same { labels } else { Vec::new() };
+        is_same
+    }
+
     /// The number of columns in row events, with hidden ones.
     #[must_use]
     pub fn width(&self) -> usize {

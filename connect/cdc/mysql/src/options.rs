@@ -81,7 +81,6 @@ pub const KEYS: &[Key] = &[
     INCLUDE_QUERY,
     SCHEMA_CHANGES,
     Mapping::UNSIGNED_BIGINT,
-    Mapping::ZERO_DATES,
     Key::optional("enable.time.adjuster", Type::Choice(&["false"]), "Years below 100 stay as they are."),
     Key::optional("database.connectionTimeZone", Type::String, ZONE_DOC),
     Key::optional("database.serverTimezone", Type::String, ZONE_DOC),

@@ -212,7 +212,7 @@ impl Stream {
         let mut map = TableMap::parse(bytes).map_err(Failure::damaged)?;
         map.name = self.server.dialect.table_name(&map.name.database, &map.name.table);
 
-        let target = if !self.server.captures(&map.name)? {
+        let mut target = if !self.server.captures(&map.name)? {
             None
         } else if self.definitions.fits(&map)? {
             self.definitions.known_target(&map)?
@@ -220,6 +220,9 @@ impl Stream {
             self.events.push(Event::Redefined(shared_name(&map.name)));
             Box::pin(self.definitions.recover_target(&mut self.connection, &map, transaction)).await?
         };
+        if let Some(target) = &mut target {
+            Box::pin(self.definitions.learn_labels(&mut self.connection, &map.name, target)).await?;
+        }
         self.definitions.note_rows(&map.name);
         self.targets.insert(table_id, (bytes[..].into(), map.name, target));
         Ok(())

@@ -97,11 +97,10 @@ const INTERVALS: Key = Key::new(
 );
 const MONEY: Key =
     Key::new("money.fraction.digits", Type::Int(0, 100), "2", "The scale of decimals for money.");
-const UNKNOWN: Key = Key::new(
+const UNKNOWN: Key = Key::optional(
     "include.unknown.datatypes",
     Type::Boolean,
-    "false",
-    "Includes columns of other types, with their text as binary data.",
+    "Columns of other types become fields with their text as bytes, or are left out. Without it, a header has them.",
 );
 const PLACEHOLDER: Key = Key::new(
     "unavailable.value.placeholder",
@@ -109,11 +108,10 @@ const PLACEHOLDER: Key = Key::new(
     "__debezium_unavailable_value",
     "Stands for a TOAST value that an update has not changed. After hex: come hexadecimal bytes.",
 );
-pub const ON_MISFIT: Key = Key::new(
+pub const ON_MISFIT: Key = Key::optional(
     "event.converting.failure.handling.mode",
     Type::Choice(&["fail", "warn", "skip"]),
-    "warn",
-    "A value that its field cannot hold stops the task (fail), or becomes null and fails a health check.",
+    "A value that its field cannot hold stops the task (fail), or becomes null. Without it, a header has the value.",
 );
 
 pub const KEYS: &[Key] = &[
@@ -193,7 +191,8 @@ pub fn type_options(settings: &Settings) -> Result<TypeOptions, Problem> {
         mapping: Mapping::of(settings),
         hstore_as_map: settings.choice(&HSTORE) == "map",
         interval_as_text: settings.choice(&INTERVALS) == "string",
-        includes_unknown: settings.flag(&UNKNOWN),
+        interval_as_number: settings.given(&INTERVALS).is_some(),
+        includes_unknown: settings.given(&UNKNOWN).map(|_| settings.flag(&UNKNOWN)),
         money_scale: settings.number(&MONEY) as i32,
         placeholder: placeholder
             .map_err(|_| Problem::error(PLACEHOLDER.name, "needs hexadecimal bytes after hex:"))?,

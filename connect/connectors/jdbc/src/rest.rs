@@ -7,6 +7,8 @@ pub const TYPE_PARAMETER: &str = "klamm.sql.type";
 pub const UNSIGNED: &str = "unsigned";
 pub const DURATION: &str = "duration";
 pub const YEAR: &str = "year";
+/// A column that Debezium leaves out. A table need not have it.
+pub const UNKNOWN: &str = "unknown";
 
 /// The scale that the Java connector gives a `numeric` without one.
 pub const ANY_SCALE: i32 = 127;

@@ -2,8 +2,10 @@
 
 mod envelope;
 pub(crate) mod read;
+mod types;
 pub(crate) mod write;
 
+pub use types::{KEY_TYPES_HEADER, TypesHeader, VALUE_TYPES_HEADER, lacks_schemas, read_with};
 pub use write::{Style, write};
 
 use crate::{bad, classes::Local, refused};

@@ -271,10 +271,11 @@ impl History {
         self.entry(field).is_some_and(|entry| entry.is_retyped)
     }
 
-    /// The names of the columns that are older than the history, and whose fields have kept their type since.
-    pub fn inherited_columns(&self) -> impl Iterator<Item = &String> {
-        let inherited = self.entries.iter().filter(|entry| entry.is_inherited && !entry.is_retyped);
-        inherited.flat_map(|entry| entry.identity.names())
+    /// For a column that the destination has given another type than that of its field.
+    pub fn mark_retyped(&mut self, field: &str) {
+        if let Some(entry) = self.entries.iter_mut().find(|entry| entry.identity.name == field) {
+            entry.is_retyped = true;
+        }
     }
 
     /// True if a schema has forbidden null for the field.

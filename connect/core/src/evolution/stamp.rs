@@ -7,7 +7,7 @@
 use super::Backfill;
 use crate::{Data, Header, Kind, Schema, Value};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, fmt::Write};
 
 pub const COLUMNS_HEADER: &str = "__klamm.columns";
 pub const UNCHANGED_HEADER: &str = "__klamm.unchanged";
@@ -62,14 +62,14 @@ impl Stamp {
     #[must_use]
     pub fn header(&self) -> Header {
         let altered = self.altered.iter().map(|(name, column)| match column {
-            (ColumnId::First(first), _) => format!("{}={}", escape(name), escape(first)),
-            (ColumnId::Added(number), Some(Backfill::Null)) => format!("{}+n{number}", escape(name)),
-            (ColumnId::Added(number), Some(Backfill::Default)) => format!("{}+d{number}", escape(name)),
-            (ColumnId::Added(number), _) => format!("{}+u{number}", escape(name)),
+            (ColumnId::First(first), _) => format!("{}={}", escape(name, ""), escape(first, "")),
+            (ColumnId::Added(number), Some(Backfill::Null)) => format!("{}+n{number}", escape(name, "")),
+            (ColumnId::Added(number), Some(Backfill::Default)) => format!("{}+d{number}", escape(name, "")),
+            (ColumnId::Added(number), _) => format!("{}+u{number}", escape(name, "")),
         });
 
         let start = format!("{};{:x};{:x}", self.writer, self.lineage, self.version);
-        header(COLUMNS_HEADER, std::iter::once(start).chain(altered))
+        text_header(COLUMNS_HEADER, std::iter::once(start).chain(altered))
     }
 
     /// Spells all names as the fields of a source, or the columns of a sink, are spelled.
@@ -103,7 +103,7 @@ pub fn writer_of(header: &[u8]) -> Option<String> {
 
 /// Says that these fields are null only because an update has not changed them.
 pub fn unchanged_header<'a>(fields: impl Iterator<Item = &'a str>) -> Header {
-    header(UNCHANGED_HEADER, fields.map(escape))
+    text_header(UNCHANGED_HEADER, fields.map(|field| escape(field, "")))
 }
 
 /// Returns the fields in the text of an [`unchanged_header`].
@@ -122,20 +122,28 @@ pub fn header_text<'a>(headers: &'a [Header], name: &str) -> Option<&'a str> {
     }
 }
 
-fn header(name: &str, parts: impl Iterator<Item = String>) -> Header {
+/// The parts must be [escaped](escape).
+pub fn text_header(name: &str, parts: impl Iterator<Item = String>) -> Header {
     let text = format!("{FORMAT}{}", parts.collect::<Vec<_>>().join(";"));
     Header { name: name.to_owned(), data: Data::new(&Schema::of(Kind::String).shared(), Value::String(text)) }
 }
 
-fn escape(name: &str) -> String {
-    let spell = |one: char| {
-        let is_plain = one.is_ascii_alphanumeric() || one == '_' || !one.is_ascii();
-        if is_plain { one.to_string() } else { format!("%{:02X}", u32::from(one)) }
-    };
-    name.chars().map(spell).collect()
+/// Percent-encodes ASCII, except for letters, digits, `_` and the characters of `kept`.
+#[must_use]
+pub fn escape(text: &str, kept: &str) -> String {
+    let mut escaped = String::with_capacity(text.len());
+    for one in text.chars() {
+        if one.is_ascii_alphanumeric() || one == '_' || !one.is_ascii() || kept.contains(one) {
+            escaped.push(one);
+        } else {
+            write!(escaped, "%{:02X}", u32::from(one)).expect("a String takes any text");
+        }
+    }
+    escaped
 }
 
-fn unescape(text: &str) -> Option<String> {
+#[must_use]
+pub fn unescape(text: &str) -> Option<String> {
     let mut parts = text.split('%');
     let mut name = parts.next()?.to_owned();
 

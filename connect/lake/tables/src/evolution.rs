@@ -6,15 +6,15 @@ use crate::{
     formats::Partition,
     partitions,
     rows::{
-        Background, ColumnRules, Conversion, Dialect, FixedType, MISFITS_OF_COLUMNS, Memo, Migration,
-        Misfits, ROUNDED, Rows, Sealed, TYPES,
+        Background, ColumnRules, Dialect, FixedType, MISFITS_OF_COLUMNS, Memo, Migration, Misfits, ROUNDED,
+        Rows, Sealed, TYPES,
     },
     table::Table,
 };
 use arrow_array::RecordBatch;
 use klamm_connect_api::{Damage, Remarks};
 use klamm_connect_core::{
-    evolution::{ColumnType, Finding, History},
+    evolution::{Finding, History},
     nearest,
 };
 use std::sync::Arc;
@@ -88,24 +88,13 @@ impl Evolution {
         );
     }
 
-    fn remark_on_conversion(&self, Conversion { path, is_decimal_as_text }: &Conversion) {
+    fn remark_on_conversion(&self, path: &str) {
         // The rewrite counts the values that still do not fit.
         let field = format!("{}.{path}", self.table);
         for misfit in MISFITS_OF_COLUMNS {
             self.remarks.forget_misfits(misfit, &field);
         }
-
-        if *is_decimal_as_text && self.rules.fixed_type(path).is_none() {
-            self.remarks.record_incident(
-                &format!("type of {field}"),
-                format!("the decimal column {field} has become a string, to hold all its values exactly"),
-                format!(
-                    "Cast it in your queries. Or set {}={path}:decimal(38,18), which moves the values that do not fit \
-                     to `_kafka_rest`.",
-                    TYPES.name
-                ),
-            );
-        }
+        tracing::warn!(column = field, "the column gets another type");
     }
 
     fn remark(&self, rows: &Rows, mut obstacles: Vec<String>) {
@@ -179,11 +168,8 @@ impl Table {
             sealed.migration =
                 Migration::new(&stored, &sealed.schema, &sealed.memo.row, self.format.dialect())?;
         }
-        for mut conversion in sealed.migration.iter().flat_map(Migration::conversions) {
-            // A column that is text in its source surprises nobody.
-            let declared = sealed.memo.history.as_ref().and_then(|history| history.kind(&conversion.path));
-            conversion.is_decimal_as_text &= declared != Some(ColumnType::Text);
-            self.evolution.remark_on_conversion(&conversion);
+        for path in sealed.migration.iter().flat_map(Migration::conversions) {
+            self.evolution.remark_on_conversion(&path);
         }
         Ok(sealed)
     }

@@ -15,7 +15,7 @@ use crate::{
     scan::Scan,
     table::{Table, random},
     topic::{Log, Pinned, Source},
-    values::{Values, restore_micros},
+    values::Values,
     writer::Writer,
 };
 use klamm_connect_api::{
@@ -143,11 +143,7 @@ impl TableTask {
         }
         let envelope = Envelope { partition, offset, ..envelope_of(record) };
 
-        let mut decoded =
-            self.values.decode(&record.topic, Part::Value, &record.value, &envelope.headers).await;
-        if let Ok(Some(row)) = &mut decoded {
-            restore_micros(&mut row.value, &envelope.headers);
-        }
+        let mut decoded = self.values.decode_value(record, &envelope.headers).await;
         if let (Ok(Some(row)), Some(key), None) = (&mut decoded, key, &self.writer()?.changes)
             && let Some(reader) = self.values.key_reader(&record.topic, key).await?
             && let Some(writer) = &self.writer

@@ -1,5 +1,6 @@
 //! The job of a task: it moves records between a plug-in and the brokers.
 
+mod carried;
 mod changes;
 mod clients;
 mod consumer;
@@ -69,6 +70,6 @@ pub async fn run(run: &Run) -> Result<()> {
             outcome = source::run(run, &resolved, task, pipeline) => outcome,
             outcome = restores::watch_logs(run, &resolved) => outcome,
         },
-        Task::Sink(task) => sink::run(run, &resolved, task, pipeline).await,
+        Task::Sink(task) => sink::run(run, &resolved, task, pipeline.serving(&*resolved.plugin)).await,
     }
 }

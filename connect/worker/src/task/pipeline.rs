@@ -1,6 +1,7 @@
 //! The converters and transformations of one task.
 
 use super::{
+    carried::Carrier,
     changes,
     consumer::Received,
     errors::{Fault, Stage},
@@ -11,10 +12,10 @@ use crate::{
 };
 use bytes::Bytes;
 use klamm_connect_api::{
-    Converter, Error, Misfit, Origin, Remarks, Rest, Result, SinkRecord, Surroundings, TopicSchemas,
+    Converter, Error, Misfit, Origin, Plugin, Remarks, Rest, Result, SinkRecord, Surroundings, TopicSchemas,
     async_trait,
 };
-use klamm_connect_converters::{HeaderConverter, converter};
+use klamm_connect_converters::{HeaderConverter, converter, json::lacks_schemas};
 use klamm_connect_core::{
     Distortion, Distortions, Header, Problem, Record, SchemaRef, Settings, evolution::LogPosition,
 };
@@ -48,6 +49,7 @@ pub struct Pipeline {
     value: Named<Box<dyn Converter>>,
     headers: Named<HeaderConverter>,
     chain: Chain,
+    carrier: Carrier,
     retries: Policy,
     remarks: Remarks,
     accepted: Vec<Distortion>,
@@ -124,6 +126,10 @@ impl Pipeline {
             build("key.converter", both, takes_bytes, |class, settings| converter(class, settings, true));
         let value =
             build("value.converter", both, takes_bytes, |class, settings| converter(class, settings, false));
+        let lacks_schemas = ["key.converter", "value.converter"].map(|setting| {
+            build(setting, both, takes_bytes, |class, own| Ok(lacks_schemas(class, own)))
+                .is_ok_and(|found| found.0)
+        });
         match (
             key,
             value,
@@ -135,6 +141,7 @@ impl Pipeline {
                 value,
                 headers,
                 chain,
+                carrier: Carrier::new(connector, lacks_schemas),
                 retries: Policy::of_converters(connector),
                 remarks: Remarks::default(),
                 accepted: Distortion::accepted(connector),
@@ -179,6 +186,12 @@ impl Pipeline {
         )
     }
 
+    /// For a sink.
+    pub fn serving(mut self, plugin: &dyn Plugin) -> Self {
+        self.carrier.serve(plugin);
+        self
+    }
+
     pub fn has_dropped_truncate(&self) -> bool {
         self.chain.dropped() == Some(Dropped::Truncate)
     }
@@ -205,7 +218,7 @@ impl Pipeline {
     pub(super) async fn encode(&mut self, run: &Run, record: Record) -> Result<Outcome<Encoded>> {
         let Record { topic, partition, timestamp, key, value, headers: plain } =
             match self.transform(record, None) {
-                Outcome::Passed(record) => record,
+                Outcome::Passed(record) => self.carrier.send(record),
                 Outcome::Filtered => return Ok(Outcome::Filtered),
                 Outcome::Bad(fault) => return Ok(Outcome::Bad(fault)),
             };
@@ -245,12 +258,26 @@ impl Pipeline {
         let surroundings = Surroundings { header: &header };
 
         let key = converted!(
-            retry!(run, self.retries, self.key.0.decode_fetched(topic, raw.key.as_ref(), surroundings)),
+            match self.carrier.read(0, raw.key.as_ref(), &header) {
+                Some(typed) => typed.map_err(Error::from),
+                None => retry!(
+                    run,
+                    self.retries,
+                    self.key.0.decode_fetched(topic, raw.key.as_ref(), surroundings)
+                ),
+            },
             KeyConverter,
             self.key
         );
         let mut value = converted!(
-            retry!(run, self.retries, self.value.0.decode_fetched(topic, raw.value.as_ref(), surroundings)),
+            match self.carrier.read(1, raw.value.as_ref(), &header) {
+                Some(typed) => typed.map_err(Error::from),
+                None => retry!(
+                    run,
+                    self.retries,
+                    self.value.0.decode_fetched(topic, raw.value.as_ref(), surroundings)
+                ),
+            },
             ValueConverter,
             self.value
         );
@@ -267,7 +294,10 @@ impl Pipeline {
         let record = Record { topic: topic.clone(), partition, timestamp, key, value, headers };
 
         Ok(match self.transform(record, Some(raw.offset.0)) {
-            Outcome::Passed(record) => Outcome::Passed(SinkRecord { record, origin }),
+            Outcome::Passed(mut record) => {
+                converted!(self.carrier.receive(&mut record), ValueConverter, self.value);
+                Outcome::Passed(SinkRecord { record, origin })
+            }
             Outcome::Filtered => Outcome::Filtered,
             Outcome::Bad(fault) => Outcome::Bad(fault),
         })

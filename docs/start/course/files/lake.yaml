@@ -12,8 +12,6 @@ spec:
     topic.prefix: db               # the topics are db.shop.TABLE
     skipped.operations: none       # also send TRUNCATE
     klamm.reread.on.alter: "true"  # a new snapshot if ALTER TABLE changes rows
-    key.converter: org.apache.kafka.connect.json.JsonConverter
-    value.converter: org.apache.kafka.connect.json.JsonConverter
 ---
 apiVersion: klamm.dev/v1alpha1
 kind: Connector

@@ -177,15 +177,15 @@ async fn long_test_of_a_table_whose_values_miss_their_column() {
         "table.bucket.url": pipeline.patient.folder.join("lake"),
         "table.commit.interval.ms": 1000,
     });
-    pipeline.write(1, br#"{"price":false}"#).await;
-    pipeline.write(2, br#"{"price":1.5}"#).await;
+    pipeline.write(1, br#"{"price":0.5}"#).await;
+    pipeline.write(2, br#"{"price":0.10000000000000000001}"#).await;
     pipeline.change("PUT /connectors/sink/config", &config.to_string());
-    pipeline.check(MISFITS, Some("2 values of rows.price did not fit (type-mismatch)"));
+    pipeline.check(MISFITS, Some("2 values of rows.price did not fit (rounded)"));
 
     config["table.column.types"] = "prise:string".into();
     config["schema.changes.reviewed"] = 1.into();
     pipeline.change("PUT /connectors/sink/config", &config.to_string());
-    pipeline.write(1, br#"{"price":true}"#).await;
+    pipeline.write(1, br#"{"price":1}"#).await;
     pipeline.check(MISSPELLED, Some("table.column.types names `prise`"));
 }
 

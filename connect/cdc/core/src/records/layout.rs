@@ -2,11 +2,13 @@
 
 use super::{columns::Edit, names};
 use crate::{
-    Config, Row, Table, TableName, settings,
+    Config, Row, Table, TableName, carried, settings,
     source_block::{field, versioned},
 };
 use klamm_connect_core::{
-    Data, Field, Header, Kind, Problem, Schema, SchemaRef, Struct, Value, evolution::unchanged_header,
+    Data, Field, Header, Kind, Problem, Schema, SchemaRef, Struct, Value,
+    carried::{Carried, Cause, KEY, UNKNOWN_TYPE, VALUE, key_text},
+    evolution::{UNAVAILABLE_TEXTS, unchanged_header},
 };
 use std::{collections::HashSet, sync::Arc};
 
@@ -18,7 +20,10 @@ pub struct Layout {
     key_columns: Vec<usize>,
     key_schema: SchemaRef,
     row_schema: SchemaRef,
+    /// The record has the column as a field.
     is_included: Vec<bool>,
+    /// The field of each column that the filters let pass.
+    names: Vec<Option<String>>,
     edits: Vec<(usize, Edit)>,
 }
 
@@ -35,10 +40,15 @@ impl Layout {
 
         let mut fields = Vec::new();
         let mut is_included = Vec::new();
+        let mut field_names = Vec::new();
         let mut edits = Vec::new();
         for (index, column) in table.columns.iter().enumerate() {
-            is_included.push(config.filter.has_column(&table.name, &column.name)?);
-            if is_included[index] {
+            let is_wanted = config.filter.has_column(&table.name, &column.name)?;
+            let spelling = config.settings.choice(&settings::FIELD_NAMES);
+            field_names.push(is_wanted.then(|| names::adjust(&column.name, spelling, false)));
+            is_included.push(is_wanted && column.schema != *UNKNOWN_TYPE);
+
+            if is_wanted {
                 let mut schema = Schema::clone(&column.schema);
                 let length = table.lengths.get(index).copied().flatten();
                 let edit = config.column_rules.edit(
@@ -48,7 +58,9 @@ impl Layout {
                 )?;
 
                 edits.extend(edit.map(|edit| (index, edit)));
-                fields.push(Field { name: column.name.clone(), schema: schema.shared() });
+                fields.extend(
+                    is_included[index].then(|| Field { name: column.name.clone(), schema: schema.shared() }),
+                );
             }
         }
         let row_schema = struct_of(config, fields)?.named(name("Value")).optional(true).shared();
@@ -71,7 +83,7 @@ impl Layout {
 
         let stamp = table.stamp.clone().filter(|_| config.settings.flag(&settings::CONTEXT_HEADERS));
         let stamp = stamp.map(|mut stamp| {
-            let is_sent = |index: usize| is_included[index] || key_columns.contains(&index);
+            let is_sent = |index: usize| field_names[index].is_some() || key_columns.contains(&index);
             stamp.retain(|name| {
                 table.columns.iter().position(|column| column.name == name).is_some_and(is_sent)
             });
@@ -90,15 +102,33 @@ impl Layout {
             key_schema,
             row_schema,
             is_included,
+            names: field_names,
             edits,
         })
     }
 
-    pub fn key(&self, row: &Row) -> Data {
+    /// `found` gets the true values that the key lacks.
+    pub fn key(&self, row: &Row, found: &mut Vec<Carried>) -> Data {
         if self.key_columns.is_empty() {
             return Data::default();
         }
-        super::data(&self.key_schema, self.key_columns.iter().map(|index| row[*index].clone()).collect())
+
+        let values = self.key_columns.iter().zip(self.key_schema.fields()).map(|(index, field)| {
+            let mut value = row[*index].clone();
+            if let Some((cause, text)) = carried::take(&mut value) {
+                found.push(Carried::new(&[KEY, &field.name], cause, Some(text)));
+            }
+            value
+        });
+        super::data(&self.key_schema, values.collect())
+    }
+
+    /// Lets a sink take the large values that a changed key lacks from the row of the former key.
+    pub fn other_key(key: &Data) -> Vec<Carried> {
+        let Value::Struct(key) = &key.value else { return Vec::new() };
+        key.iter()
+            .map(|(field, value)| Carried::new(&[KEY, &field.name], Cause::OtherKey, Some(key_text(value))))
+            .collect()
     }
 
     pub fn has_same_key(&self, one: &Row, other: &Row) -> bool {
@@ -112,22 +142,34 @@ impl Layout {
 
     /// Names the unchanged values for whose type there is no placeholder.
     pub fn unchanged(&self, row: &Row, unavailable: &[usize]) -> Option<Header> {
-        let name = |index: &usize| {
-            let place = self.is_included[..*index].iter().filter(|is_included| **is_included).count();
-            self.row_schema.fields()[place].name.as_str()
-        };
         let nulls = unavailable.iter().filter(|index| self.is_included[**index] && row[**index].is_null());
 
-        let mut names = nulls.map(name).peekable();
+        let mut names = nulls.filter_map(|index| self.names[*index].as_deref()).peekable();
         names.peek().is_some().then(|| unchanged_header(names))
     }
 
-    /// Filters and masks the row in place.
-    pub fn value(&self, mut row: Row, unavailable: &[usize]) -> Value {
+    /// Filters and masks the row in place. `found` gets the true values that `block` of the event lacks.
+    pub fn value(&self, mut row: Row, unavailable: &[usize], block: &str, found: &mut Vec<Carried>) -> Value {
         assert_eq!(row.len(), self.is_included.len(), "a mask must not hit another column");
 
-        for (index, edit) in &self.edits {
-            edit.apply(&mut row[*index], unavailable.contains(index));
+        let mut edits = self.edits.iter().peekable();
+        for (index, value) in row.iter_mut().enumerate() {
+            let Some(name) = &self.names[index] else { continue };
+            let mut exact = carried::take(value).map(|(cause, text)| (cause, Some(text)));
+
+            if let Some((_, edit)) = edits.next_if(|edit| edit.0 == index) {
+                edit.apply(value, unavailable.contains(&index));
+                // An edit changes only text and bytes, and leaves a text behind if it masks.
+                exact.take_if(|_| matches!(value, Value::String(_) | Value::Bytes(_)));
+            }
+            if !self.is_included[index] {
+                let text = match std::mem::take(value) {
+                    Value::String(text) => Some(text),
+                    _ => unavailable.contains(&index).then(|| UNAVAILABLE_TEXTS[0].to_owned()),
+                };
+                exact = Some((Cause::UnknownType, text));
+            }
+            found.extend(exact.map(|(cause, text)| Carried::new(&[VALUE, block, name], cause, text)));
         }
 
         let mut is_included = self.is_included.iter();
@@ -143,7 +185,9 @@ pub fn table_topic(config: &Config, name: &TableName) -> String {
 
 fn key_columns(config: &Config, table: &Table) -> Result<Vec<usize>, Problem> {
     let mut ranked = Vec::new();
-    for (index, column) in table.columns.iter().enumerate() {
+    for (index, column) in
+        table.columns.iter().enumerate().filter(|(_, column)| column.schema != *UNKNOWN_TYPE)
+    {
         let rank = config.column_rules.key_rank(&format!("{}.{}", table.name, column.name))?;
         ranked.extend(rank.map(|rank| (rank, index)));
     }

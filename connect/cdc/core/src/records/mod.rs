@@ -11,12 +11,12 @@ pub use names::is_topic_character;
 pub use transactions::transaction_block;
 
 use crate::{
-    Change, Config, Event, Operation, Table, TableName, settings,
+    Change, Config, Event, Operation, Row, Table, TableName, settings,
     snapshot::SnapshotRows,
     source_block::{self, field, versioned},
 };
 use klamm_connect_api::{Error, Position, Result, SourceRecord};
-use klamm_connect_core::{Data, Header, Kind, Record, Schema, SchemaRef, Struct, Value};
+use klamm_connect_core::{Data, Header, Kind, Record, Schema, SchemaRef, Struct, Value, carried::Carried};
 use layout::Layout;
 use std::{collections::HashMap, sync::Arc};
 use transactions::Transactions;
@@ -48,6 +48,36 @@ struct Content {
     after: Value,
     other_key: Option<Header>,
     unchanged: Option<Header>,
+    carried: Vec<Carried>,
+}
+
+impl Content {
+    fn written(layout: &Layout, op: &'static str, row: Row, unavailable: &[usize]) -> Self {
+        let mut carried = Vec::new();
+        Self {
+            op,
+            key: layout.key(&row, &mut carried),
+            unchanged: layout.unchanged(&row, unavailable),
+            after: layout.value(row, unavailable, "after", &mut carried),
+            carried,
+            ..Self::default()
+        }
+    }
+
+    fn deleted(layout: &Layout, row: Row) -> Self {
+        let mut carried = Vec::new();
+        let key = layout.key(&row, &mut carried);
+        let before = layout.value(row, &[], "before", &mut carried);
+        Self { op: "d", key, before, carried, ..Self::default() }
+    }
+
+    fn is_unchanged(&self) -> bool {
+        let texts = |block: &'static str| {
+            let own = self.carried.iter().filter(move |one| !one.is_of_key() && one.fields()[0] == block);
+            own.map(|one| (&one.fields()[1], &one.text))
+        };
+        self.before == self.after && texts("before").eq(texts("after"))
+    }
 }
 
 impl RecordWriter {
@@ -123,12 +153,7 @@ impl RecordWriter {
             let mut source = source.clone();
             source.values[source_block::SNAPSHOT] = text(batch.marker(index == 0, index + 1 == count));
 
-            let content = Content {
-                op: "r",
-                key: layout.key(&row),
-                after: layout.value(row, &[]),
-                ..Content::default()
-            };
+            let content = Content::written(&layout, "r", row, &[]);
             let record = self.envelope(&layout, content, source, Value::Null);
             self.push(record);
         }
@@ -162,19 +187,8 @@ impl RecordWriter {
         let id = transaction_id.as_deref();
         self.mark_streamed(&mut source);
 
-        let written = |op, row| Content {
-            op,
-            key: layout.key(&row),
-            unchanged: layout.unchanged(&row, &unavailable),
-            after: layout.value(row, &unavailable),
-            ..Content::default()
-        };
-        let deleted = |row| Content {
-            op: "d",
-            key: layout.key(&row),
-            before: layout.value(row, &[]),
-            ..Content::default()
-        };
+        let written = |op, row| Content::written(&layout, op, row, &unavailable);
+        let deleted = |row| Content::deleted(&layout, row);
 
         let content = match operation {
             Operation::Insert { after } => written("c", after),
@@ -185,14 +199,20 @@ impl RecordWriter {
                 let mut new = written("c", after);
                 old.other_key = Some(Header { name: "__debezium.newkey".to_owned(), data: new.key.clone() });
                 new.other_key = Some(Header { name: "__debezium.oldkey".to_owned(), data: old.key.clone() });
+                if !unavailable.is_empty() && !self.skips("d") && !self.skips("c") {
+                    old.carried.extend(Layout::other_key(&new.key));
+                    new.carried.extend(Layout::other_key(&old.key));
+                }
 
                 self.write_content(&layout, old, source.clone(), id);
                 new
             }
-            Operation::Update { before, after } => Content {
-                before: before.map_or(Value::Null, |row| layout.value(row, &[])),
-                ..written("u", after)
-            },
+            Operation::Update { before, after } => {
+                let mut content = written("u", after);
+                content.before =
+                    before.map_or(Value::Null, |row| layout.value(row, &[], "before", &mut content.carried));
+                content
+            }
         };
         self.write_content(&layout, content, source, id);
         Ok(())
@@ -206,17 +226,20 @@ impl RecordWriter {
         transaction_id: Option<&str>,
     ) {
         let op = content.op;
-        if self.skips(op) || (self.skips_unchanged && op == "u" && content.before == content.after) {
+        if self.skips(op) || (self.skips_unchanged && op == "u" && content.is_unchanged()) {
             return;
         }
 
         let transaction = self.transactions.count(&layout.table.name, transaction_id);
         let record = self.envelope(layout, content, source, transaction);
-        let tombstone = (op == "d" && self.has_tombstones).then(|| Record {
-            topic: record.topic.clone(),
-            key: record.key.clone(),
-            headers: record.headers.clone(),
-            ..Record::default()
+        let tombstone = (op == "d" && self.has_tombstones).then(|| {
+            let (topic, key, headers) = (record.topic.clone(), record.key.clone(), record.headers.clone());
+            let mut tombstone = Record { topic, key, headers, ..Record::default() };
+
+            // It outlasts the deletion in a compacted topic, so it must have no value of the row.
+            let of_key: Vec<_> = Carried::of(&record).into_iter().filter(Carried::is_of_key).collect();
+            Carried::store(&of_key, &mut tombstone);
+            tombstone
         });
 
         self.push(record);
@@ -226,9 +249,11 @@ impl RecordWriter {
     }
 
     fn envelope(&mut self, layout: &Layout, content: Content, source: Struct, transaction: Value) -> Record {
-        let Content { op, key, before, after, other_key, unchanged } = content;
+        let Content { op, key, before, after, other_key, unchanged, carried } = content;
         let context = self.context_headers(&source);
-        let own = layout.stamp.iter().cloned().chain(unchanged.filter(|_| !context.is_empty()));
+        let of_values =
+            unchanged.into_iter().chain(Carried::header(&carried)).filter(|_| !context.is_empty());
+        let own = layout.stamp.iter().cloned().chain(of_values);
         let headers = other_key.into_iter().chain(context.iter().cloned()).chain(own).collect();
 
         let [millis, micros, nanos] = [1_000_000, 1000, 1].map(|unit| Value::Int64(self.now_ns / unit));

@@ -1,7 +1,7 @@
 use super::{damage, server};
 use crate::{Columns, Error, Flavor, Mapping, RowDecoder, Table, TableMap};
-use klamm_connect_core::{Value, java};
-use std::sync::mpsc;
+use klamm_cdc::carried::carry;
+use klamm_connect_core::{Value, carried::Cause, java};
 
 /// Each column with its cell in a snapshot, and its value.
 const COLUMNS: &[(&str, &[u8], &str)] = &[
@@ -105,17 +105,18 @@ fn an_outdated_definition_is_refused() {
 
 #[test]
 fn a_value_is_never_changed_silently() {
-    let (sender, reports) = mpsc::channel();
-    let columns = columns("a date, b date not null, c bigint unsigned, d text, excluded text charset hp8")
-        .on_misfit(move |misfit, column| sender.send(format!("{column} {}", misfit.cause)).unwrap());
+    let columns =
+        columns("a date, b datetime(2) not null, c bigint unsigned, d text, excluded text charset hp8");
     let value = |position, cell: &[u8]| columns.snapshot_value(position, Some(cell));
 
-    assert_eq!(value(0, b"2024-00-00"), Ok(Value::Null));
-    assert_eq!(value(1, b"0000-00-00"), Ok(Value::Int32(0)));
-    assert_eq!(Vec::from_iter(reports.try_iter()), ["a zero-date", "b zero-date"]);
-
-    assert!(value(0, b"2023-02-29").is_err());
-    assert!(value(2, b"9223372036854775808").unwrap_err().to_string().ends_with("mode=precise"));
+    for (position, text, plain, cause) in [
+        (0, "2024-00-00", Value::Null, Cause::ZeroDate),
+        (0, "2023-02-29", Value::Null, Cause::ZeroDate),
+        (1, "0000-00-00 00:00:00.00", Value::Int64(0), Cause::ZeroDate),
+        (2, "18446744073709551615", Value::Int64(-1), Cause::Overflow),
+    ] {
+        assert_eq!(value(position, text.as_bytes()), Ok(carry(plain, cause, text.to_owned())));
+    }
     assert!(value(3, b"\xff").is_err());
     assert_eq!(value(4, b"\xff"), Ok(Value::Null));
 }

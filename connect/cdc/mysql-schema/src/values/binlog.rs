@@ -58,15 +58,15 @@ impl Codec {
 
             Type::Year if cell == [0] => self.integer(0),
             Type::Year => self.integer(1900 + i128::from(cell.byte()?)),
-            Type::Date => self.instant(Civil::of_date_bits(little_endian(cell) as i64).instant()?),
+            Type::Date => self.date(Civil::of_date_bits(little_endian(cell) as i64)),
             Type::Time if storage.legacy => self.time(time::duration_of_digits(cell.signed(3)?)?),
             Type::Time => self.time(time::duration_of_packed(time::unpack(cell, 3))?),
-            Type::DateTime if storage.legacy => self.instant(Civil::of_digits(cell.signed(8)?).instant()?),
-            Type::DateTime => self.instant(Civil::of_packed(time::unpack(cell, 5)).instant()?),
+            Type::DateTime if storage.legacy => self.date(Civil::of_digits(cell.signed(8)?)),
+            Type::DateTime => self.date(Civil::of_packed(time::unpack(cell, 5))),
             Type::Timestamp => {
                 let seconds = if storage.legacy { cell.unsigned(4)? } else { big_endian(cell.slice(4)?) };
                 let micros = seconds as i64 * SECOND + time::fraction(big_endian(cell), cell.len());
-                self.instant((micros != 0).then_some(micros))
+                self.instant(micros).filter(|_| micros != 0).map_or_else(|| self.date(Civil::default()), Ok)
             }
 
             _ if storage.compressed => self.bytes(&decompress(cell)?),

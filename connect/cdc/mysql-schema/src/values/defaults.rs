@@ -17,8 +17,8 @@ impl Codec {
     pub(super) fn default_value(&self) -> Option<Value> {
         let value = match (self.column.default.as_ref()?, self.column.kind) {
             // Debezium writes the epoch for the current time, and treats that as a zero date in a TIMESTAMP.
-            (Literal::Now, Type::DateTime | Type::Date) => self.instant(Some(0)).ok(),
-            (Literal::Now, Type::Timestamp) => self.instant(None).ok(),
+            (Literal::Now, Type::DateTime | Type::Date) => self.instant(0),
+            (Literal::Now, Type::Timestamp) => Some(self.zero_date()),
             (Literal::Now, _) | (_, Type::Json | Type::Geometry(_) | Type::Vector) => None,
 
             (Literal::Bytes(bytes), Type::Enum | Type::Set) => {
@@ -56,7 +56,8 @@ impl Codec {
             Type::Time => self.time(self.rounded_time(time::parse_duration(trimmed)?)).ok(),
             Type::Date | Type::DateTime | Type::Timestamp => {
                 let micros = Civil::parse(trimmed)?.instant().ok()?;
-                self.instant(micros.map(|micros| self.rounded_time(micros))).ok()
+                micros
+                    .map_or_else(|| Some(self.zero_date()), |micros| self.instant(self.rounded_time(micros)))
             }
 
             Type::Uuid => Some(Value::String(uuid::Uuid::try_parse(trimmed).ok()?.to_string())),

@@ -14,7 +14,6 @@ pub(crate) use time::timestamp_in_utc;
 use crate::{
     Column, Mapping,
     charset::{self, Charset},
-    columns::Observer,
     error::{Error, Result},
     input::Input,
     table::Type,
@@ -22,26 +21,12 @@ use crate::{
 use bigdecimal::BigDecimal;
 use klamm_cdc::{
     DecimalMode,
+    carried::{self, carry},
     types::{self, DAY, TimeForm},
 };
-use klamm_connect_api::Misfit;
-use klamm_connect_core::{Kind, Schema, SchemaRef, Struct, Value};
+use klamm_connect_core::{Kind, Schema, SchemaRef, Struct, Value, carried::Cause, logical::iso};
 use std::net::{Ipv4Addr, Ipv6Addr};
-
-const ZERO_DATE: Misfit = Misfit {
-    cause: "zero-date",
-    remedy: "Records have null in place of a date whose month or day is zero. In a NOT NULL column they have its \
-             default, or 1970-01-01. Correct these rows, and add NO_ZERO_DATE and NO_ZERO_IN_DATE to sql_mode. To \
-             accept this, set klamm.allow.zero.dates=true.",
-};
-const UNCERTAIN_LABEL: Misfit = Misfit {
-    cause: "uncertain-enum-member",
-    remedy: "Records have an ENUM or SET member with a question mark, which the server also shows in place of an \
-             emoji. Set binlog_row_metadata=FULL on the server to get the exact members.",
-};
-
-const TIME_OUT_OF_RANGE: Error =
-    Error::Unrepresentable("the time is out of range; set time.precision.mode=adaptive_time_microseconds");
+use time::Civil;
 
 /// The byte order and the type with which the server starts the WKB of a point.
 const POINT_HEADER: [u8; 5] = [1, 1, 0, 0, 0];
@@ -53,7 +38,8 @@ pub(crate) struct Codec {
     pub is_wanted: bool,
     /// `SHOW CREATE TABLE` prints `?` for what utf8mb3 lacks.
     pub has_uncertain_labels: bool,
-    pub observer: Option<Observer>,
+    /// The members as the server has them, if they were asked for.
+    pub true_labels: Vec<String>,
     mapping: Mapping,
     time_form: TimeForm,
     /// `None` for all that is not text.
@@ -78,19 +64,14 @@ impl Codec {
             is_wanted,
             has_uncertain_labels: has_label_with('?')
                 && (column.bytes_per_character() == 4 || column.is_binary()),
-            observer: None,
+            true_labels: Vec::new(),
             mapping,
             time_form,
             charset: charset.map(Charset::named).transpose()?,
         };
-        let default = if is_wanted { codec.default_value() } else { None };
+        let mut default = if is_wanted { codec.default_value() } else { None };
+        default.take_if(|value| carried::take(value).is_some());
         Ok(Self { schema: Schema { default, ..schema }.shared(), ..codec })
-    }
-
-    fn report(&self, misfit: Misfit) {
-        if let Some(observer) = &self.observer {
-            observer(misfit, &self.column.name);
-        }
     }
 
     fn integer(&self, number: i128) -> Result<Value> {
@@ -101,9 +82,16 @@ impl Codec {
             _ => Ok(Value::Decimal(number.into())),
         };
 
-        value.map_err(|_| {
-            Error::Unrepresentable("the number exceeds int64; set bigint.unsigned.handling.mode=precise")
-        })
+        match (value, u64::try_from(number).map(|bits| Value::Int64(bits.cast_signed()))) {
+            (Ok(value), _) => Ok(value),
+            (_, Ok(wrapped)) if self.schema.kind == Kind::Int64 && self.mapping.wraps_unsigned_bigint => {
+                Ok(wrapped)
+            }
+            (_, Ok(wrapped)) if self.schema.kind == Kind::Int64 => {
+                Ok(carry(wrapped, Cause::Overflow, number.to_string()))
+            }
+            _ => Err(Error::Damaged("integer")),
+        }
     }
 
     fn float(&self, number: f64) -> Value {
@@ -134,9 +122,16 @@ impl Codec {
 
     /// `number` is the position in an `ENUM`, from 1, or the bitmap of a `SET`.
     fn members(&self, number: u64) -> Result<Value> {
-        let label = |position: u64| {
-            self.column.labels.get(position as usize).ok_or(Error::Damaged("ENUM or SET value"))
-        };
+        let text = self.join_labels(&self.column.labels, number)?;
+
+        Ok(match self.join_labels(&self.true_labels, number) {
+            Ok(exact) if exact != text => carry(Value::String(text), Cause::ReplacedCharacter, exact),
+            _ => Value::String(text),
+        })
+    }
+
+    fn join_labels(&self, labels: &[String], number: u64) -> Result<String> {
+        let label = |position: u64| labels.get(position as usize).ok_or(Error::Damaged("ENUM or SET value"));
         let mut text = String::new();
 
         if self.column.kind == Type::Set {
@@ -146,35 +141,52 @@ impl Codec {
         } else if number > 0 {
             text.push_str(label(number - 1)?);
         }
-
-        if self.has_uncertain_labels && text.contains('?') {
-            self.report(UNCERTAIN_LABEL);
-        }
-        Ok(Value::String(text))
+        Ok(text)
     }
 
     fn time(&self, micros: i64) -> Result<Value> {
-        self.time_form.time(micros).ok_or(TIME_OUT_OF_RANGE)
+        match self.time_form.time(micros) {
+            Some(value) => Ok(value),
+            None => Ok(carry(
+                self.or_null(self.time(0)?),
+                Cause::Overflow,
+                iso::format_time(i128::from(micros) * 1000),
+            )),
+        }
     }
 
-    /// Takes microseconds since 1970, or `None` for a zero date.
-    fn instant(&self, micros: Option<i64>) -> Result<Value> {
-        let Some(micros) = micros else {
-            if !self.mapping.allows_zero_dates {
-                self.report(ZERO_DATE);
-            }
-            return match &self.schema.default {
-                _ if self.column.nullable => Ok(Value::Null),
-                Some(default) => Ok(default.clone()),
-                None if self.column.kind == Type::Timestamp => Ok(types::format_timestamp(0, 0)),
-                None => self.instant(Some(0)),
-            };
-        };
+    fn or_null(&self, value: Value) -> Value {
+        if self.column.nullable { Value::Null } else { value }
+    }
 
+    /// A zero date, or one such as February 30, is null. A `NOT NULL` column has its default, or 1970-01-01.
+    fn date(&self, civil: Civil) -> Result<Value> {
+        let micros = civil.instant()?;
+        if let Some(value) = micros.and_then(|micros| self.instant(micros)) {
+            return Ok(value);
+        }
+
+        let places = (self.column.kind != Type::Date).then(|| self.column.size().min(6) as usize);
+        let cause = if micros.is_some() { Cause::Overflow } else { Cause::ZeroDate };
+        Ok(carry(self.zero_date(), cause, civil.format(places)))
+    }
+
+    fn zero_date(&self) -> Value {
+        self.or_null(match &self.schema.default {
+            Some(default) => default.clone(),
+            None if self.column.kind == Type::Timestamp => types::format_timestamp(0, 0),
+            None => self.instant(0).unwrap_or_default(),
+        })
+    }
+
+    /// Takes microseconds since 1970. Returns `None` if the field cannot hold them.
+    fn instant(&self, micros: i64) -> Option<Value> {
         match self.column.kind {
-            Type::Date => Ok(self.time_form.date(micros.div_euclid(DAY) as i32)),
-            Type::Timestamp => Ok(types::format_timestamp(micros.into(), self.column.size().min(6) as usize)),
-            _ => self.time_form.timestamp(micros.into()).ok_or(TIME_OUT_OF_RANGE),
+            Type::Date => Some(self.time_form.date(micros.div_euclid(DAY) as i32)),
+            Type::Timestamp => {
+                Some(types::format_timestamp(micros.into(), self.column.size().min(6) as usize))
+            }
+            _ => self.time_form.timestamp(micros.into()),
         }
     }
 

@@ -44,7 +44,7 @@ impl Codec {
             Type::Json => json::from_text(text(cell)?).map(Value::String),
             Type::Time => self.time(time::parse_duration(text(cell)?).ok_or(DAMAGED)?),
             Type::Date | Type::DateTime | Type::Timestamp => {
-                self.instant(Civil::parse(text(cell)?).ok_or(DAMAGED)?.instant()?)
+                self.date(Civil::parse(text(cell)?).ok_or(DAMAGED)?)
             }
             _ => self.bytes(cell),
         }

@@ -64,18 +64,21 @@ impl Civil {
         Some(civil)
     }
 
-    /// Returns `None` for a zero date.
+    /// As the server prints it. A date has no `places`.
+    pub fn format(self, places: Option<usize>) -> String {
+        let Self { date: [year, month, day], clock: [hours, minutes, seconds], micros } = self;
+        let text = format!("{year:04}-{month:02}-{day:02} {hours:02}:{minutes:02}:{seconds:02}.{micros:06}");
+
+        text[..places.map_or(10, |places| 20 + places)].trim_end_matches('.').to_owned()
+    }
+
+    /// Returns `None` for a date that the calendar does not have.
     pub fn instant(self) -> Result<Option<i64>> {
         let ([year @ 0..=9999, month @ 0..=12, day @ 0..=31], [0..24, ..]) = (self.date, self.clock) else {
             return Err(Error::Damaged("date"));
         };
-        if month == 0 || day == 0 {
-            return Ok(None);
-        }
-
-        let days = Calendar::Gregorian.days(year, month as i8, day as i8);
-        let days = days.ok_or(Error::Unrepresentable("the calendar has no such date; exclude the column"))?;
-        Ok(Some(days * DAY + duration(self.clock, self.micros)?))
+        let clock = duration(self.clock, self.micros)?;
+        Ok(Calendar::Gregorian.days(year, month as i8, day as i8).map(|days| days * DAY + clock))
     }
 }
 

@@ -14,7 +14,7 @@ use super::{
 };
 use crate::{
     binlog::{reader::Origin, transaction::Transaction},
-    client::Connection,
+    client::{Connection, quote_table},
     failure::{Failure, Result},
     server::shared_name,
 };
@@ -61,11 +61,8 @@ impl Definitions {
             }
         }
 
-        let remarks = self.remarks.clone();
-        let prefix = name.to_string();
         let columns = Columns::new(definition, &Mapping::of(config), &|column| wanted.contains(&column))
-            .map_err(|error| Failure::in_table(name, error))?
-            .on_misfit(move |misfit, column| remarks.count_misfits(misfit, &format!("{prefix}.{column}"), 1));
+            .map_err(|error| Failure::in_table(name, error))?;
         let table = klamm_cdc::Table {
             name: shared,
             columns: columns.fields().to_vec(),
@@ -107,6 +104,35 @@ impl Definitions {
     pub fn known_target(&mut self, map: &TableMap) -> Result<Option<Target>> {
         let definition = self.state.catalog.table(&map.name)?.clone();
         self.target(map, &definition)
+    }
+
+    /// Asks the server for the members that its definition shows with a `?`.
+    pub async fn learn_labels(
+        &self,
+        connection: &mut Connection,
+        name: &TableName,
+        target: &mut Target,
+    ) -> Result<()> {
+        for (position, sql) in target.decoder.label_queries(&quote_table(name)) {
+            let labels = match connection.query(&sql).await {
+                Ok(rows) => rows.iter().map(|row| row.text(0)).collect::<Result<_>>()?,
+                // The table or the column is gone, or the server is too old for the query.
+                Err(Failure::Server { code: 1054 | 1064 | 1146 | 1265, .. }) => Vec::new(),
+                Err(failure) => return Err(failure),
+            };
+
+            if !target.decoder.learn_labels(position, labels) {
+                let table = shared_name(name).to_string();
+                let column = &target.table.columns[position].name;
+                self.remarks.record_drift(
+                    &table,
+                    &format!("members of {column}"),
+                    format!("changes of {table}.{column} may have a ? in place of an emoji"),
+                    "Set binlog_row_metadata=FULL on the server, and run `klamm connect resync` for the table.",
+                );
+            }
+        }
+        Ok(())
     }
 
     /// Steps 2 to 4. Returns `None` if the rows are left to a snapshot, which waits until the definition is known.

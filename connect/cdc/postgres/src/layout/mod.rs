@@ -15,7 +15,7 @@ use crate::{
 };
 use klamm_cdc::{Table, settings::CONTEXT_HEADERS};
 use klamm_connect_api::{Error, Notice, Remarks, Result};
-use klamm_connect_core::{Field, Value, evolution::Stamp};
+use klamm_connect_core::{Field, Value, carried::UNKNOWN_TYPE, evolution::Stamp};
 use std::{collections::HashMap, sync::Arc};
 
 #[derive(Clone)]
@@ -27,8 +27,9 @@ pub struct Layout {
     /// One for each field of the table.
     columns: Vec<Column>,
     options: TypeOptions,
-    refuses_misfits: bool,
-    /// A header names the unchanged values that have no placeholder.
+    /// The choice of [`ON_MISFIT`].
+    on_misfit: &'static str,
+    /// Headers have the values that fields cannot hold, and name the unchanged ones that have no placeholder.
     has_headers: bool,
     remarks: Remarks,
 }
@@ -66,7 +67,6 @@ impl Layout {
             stamp: sources.stamp.clone(),
         };
         let mut columns = Vec::new();
-        let mut unknown = Vec::new();
 
         for (cell, column) in relation.columns.iter().enumerate() {
             let is_key = key.contains(&cell);
@@ -75,8 +75,12 @@ impl Layout {
             if !is_key && !config.needs_column(&name, &column.name)? {
                 continue;
             }
-            if !is_key && codec.is_unknown() && !options.includes_unknown {
-                unknown.push(column.name.as_str());
+            if !is_key && codec.is_unknown() && options.includes_unknown != Some(true) {
+                if options.includes_unknown.is_none() {
+                    columns.push(Column { cell, zero: Value::Null, codec: Codec::Text(None) });
+                    table.columns.push(Field { name: column.name.clone(), schema: UNKNOWN_TYPE.clone() });
+                    table.lengths.push(None);
+                }
                 continue;
             }
 
@@ -97,7 +101,7 @@ impl Layout {
 
         table.key =
             key.iter().filter_map(|cell| columns.iter().position(|column| column.cell == *cell)).collect();
-        report_omissions(context, &relation, sources.definition, &unknown)?;
+        report_omissions(context, &relation, sources.definition)?;
 
         let table = Arc::new(table);
         Ok(Self {
@@ -106,7 +110,7 @@ impl Layout {
             table,
             columns,
             options,
-            refuses_misfits: config.settings.choice(&ON_MISFIT) == "fail",
+            on_misfit: config.settings.choice(&ON_MISFIT),
             has_headers: config.settings.flag(&CONTEXT_HEADERS),
             remarks: context.remarks.clone(),
         })
@@ -146,14 +150,9 @@ pub fn omissions_subject(oid: u32) -> String {
     format!("columns of {oid}")
 }
 
-fn report_omissions(
-    context: &Context,
-    relation: &Relation,
-    definition: &Definition,
-    unknown: &[&str],
-) -> Result<()> {
+fn report_omissions(context: &Context, relation: &Relation, definition: &Definition) -> Result<()> {
     let name = relation.table_name();
-    let mut omitted: Vec<_> = unknown.iter().map(|column| format!("{column} (unknown type)")).collect();
+    let mut omitted = Vec::new();
 
     for attribute in definition.attributes.iter().filter(|found| found.is_generated && !found.is_published) {
         if attribute.is_identity {
@@ -164,14 +163,14 @@ fn report_omissions(
             )));
         }
         if context.config.needs_column(&name, &attribute.name)? {
-            omitted.push(format!("{} (generated)", attribute.name));
+            omitted.push(attribute.name.as_str());
         }
     }
 
     let notice = (!omitted.is_empty()).then(|| Notice {
-        problem: format!("records of {name} lack these columns: {}", omitted.join(", ")),
-        remedy: "To accept that, add them to column.exclude.list. Unknown types need include.unknown.datatypes=true, \
-                 and generated columns PostgreSQL 18 with publish_generated_columns."
+        problem: format!("records of {name} lack these generated columns: {}", omitted.join(", ")),
+        remedy: "Only PostgreSQL 18 with publish_generated_columns logs them. Generate them in the copy, and add them \
+                 to column.exclude.list."
             .to_owned(),
     });
     context.report(&omissions_subject(relation.oid), notice);

@@ -3,11 +3,15 @@
 use super::Layout;
 use crate::{
     pgoutput::{Cell, OldRow},
+    settings::ON_MISFIT,
     types::{self, Refusal},
 };
-use klamm_cdc::{Cursor, Row};
+use klamm_cdc::{Cursor, Row, carried::carry};
 use klamm_connect_api::{Error, Misfit, Result};
-use klamm_connect_core::{Kind, Schema, Value};
+use klamm_connect_core::{
+    Field, Kind, Schema, Value,
+    carried::{Cause, UNKNOWN_TYPE},
+};
 use std::sync::Arc;
 
 const NO_PLACEHOLDER: Misfit = Misfit {
@@ -48,42 +52,55 @@ impl Layout {
         let mut row = Vec::with_capacity(self.columns.len());
         for (index, column) in self.columns.iter().enumerate() {
             let schema = &self.table.columns[index].schema;
-            let value = match cells[column.cell] {
-                Cell::Text(text) => column.codec.read(text, schema, &self.options),
-                Cell::Null if is_complete => Ok(Value::Null),
-                Cell::Null => Ok(column.zero.clone()),
-                Cell::Unchanged => types::placeholder(&column.codec, schema, &self.options)
-                    .ok_or(Refusal::Misfit(NO_PLACEHOLDER)),
+            let cell = cells[column.cell];
+            let (value, loss) = match cell {
+                Cell::Text(text) => match column.codec.read(text, schema, &self.options) {
+                    Ok(value) => (value, column.codec.loss(text, &self.options)),
+                    Err(refusal) => (Value::Null, self.carry_or_refuse(index, refusal)?),
+                },
+                Cell::Null if is_complete => (Value::Null, None),
+                Cell::Null => (column.zero.clone(), None),
+                Cell::Unchanged if *schema == *UNKNOWN_TYPE => (Value::Null, None),
+                Cell::Unchanged => (self.placeholder(index), None),
             };
-            let value = value.or_else(|refusal| self.replace_or_refuse(index, refusal))?;
 
             if let Some(relaxed) = relax(schema, &value) {
                 Arc::make_mut(&mut self.table).columns[index].schema = relaxed.shared();
             }
-            row.push(value);
+            row.push(match loss.zip(cell.text()) {
+                Some((cause, text)) => carry(value, cause, text.to_owned()),
+                None => value,
+            });
         }
         Ok(row)
     }
 
-    fn replace_or_refuse(&self, index: usize, refusal: Refusal) -> Result<Value> {
+    fn placeholder(&self, index: usize) -> Value {
+        let Field { name, schema } = &self.table.columns[index];
+        let placeholder = types::placeholder(&self.columns[index].codec, schema, &self.options);
+
+        if placeholder.is_none() && !self.has_headers {
+            self.remarks.count_misfits(NO_PLACEHOLDER, &format!("{}.{name}", self.table.name), 1);
+        }
+        placeholder.unwrap_or_default()
+    }
+
+    /// Null in a key would give several rows one key, and all other keys another schema.
+    fn carry_or_refuse(&self, index: usize, refusal: Refusal) -> Result<Option<Cause>> {
         let field = format!("{}.{}", self.table.name, self.table.columns[index].name);
 
         match refusal {
             Refusal::Malformed => Err(Error::Fatal(format!("a value of {field} is not valid for its type"))),
-            Refusal::Misfit(misfit) if self.refuses_misfits || self.table.key.contains(&index) => {
-                let (_, advice) = misfit.remedy.split_once(". ").unwrap_or_default();
+            Refusal::Misfit(cause) if self.on_misfit == "fail" || self.table.key.contains(&index) => {
                 Err(Error::Fatal(format!(
-                    "a value of {field} does not fit its field ({}). {advice}",
-                    misfit.cause
+                    "a value of {field} does not fit its field ({}). A string holds it, with \
+                     decimal.handling.mode=string, interval.handling.mode=string or time.precision.mode=isostring. \
+                     Outside of a key, remove {}",
+                    cause.name(),
+                    ON_MISFIT.name
                 )))
             }
-            Refusal::Misfit(misfit) if misfit.cause == NO_PLACEHOLDER.cause && self.has_headers => {
-                Ok(Value::Null)
-            }
-            Refusal::Misfit(misfit) => {
-                self.remarks.count_misfits(misfit, &field, 1);
-                Ok(Value::Null)
-            }
+            Refusal::Misfit(cause) => Ok(self.on_misfit.is_empty().then_some(cause)),
         }
     }
 }

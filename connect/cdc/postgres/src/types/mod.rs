@@ -11,7 +11,7 @@ mod value;
 pub use defaults::{declares, default_value, placeholder, zero_value};
 
 use klamm_cdc::{Mapping, types::TimeForm};
-use klamm_connect_api::Misfit;
+use klamm_connect_core::carried::Cause;
 use serde::Deserialize;
 use std::collections::HashMap;
 
@@ -20,7 +20,10 @@ pub struct TypeOptions {
     pub mapping: Mapping,
     pub hstore_as_map: bool,
     pub interval_as_text: bool,
-    pub includes_unknown: bool,
+    /// The user has chosen a number for intervals, and so the length of a month.
+    pub interval_as_number: bool,
+    /// `None` without the setting. Only a header has such columns then.
+    pub includes_unknown: Option<bool>,
     /// The scale of `money` in records, and in the server's `lc_monetary`.
     pub money_scale: i32,
     pub server_money_scale: i32,
@@ -85,7 +88,7 @@ pub enum Refusal {
     /// PostgreSQL does not print this type so.
     Malformed,
     /// The field's schema has no room for it.
-    Misfit(Misfit),
+    Misfit(Cause),
 }
 
 /// Returns the type below all domains, and the modifier that applies to it.

@@ -18,8 +18,8 @@ const SAMPLES: [(&str, &str, &str); 15] = [
     ("money", "($0.07)", "-0.07"),
     ("interval", "P1000YT0.000001S", "31557600000000001"),
     ("interval", "PT-0.5S", "-500000"),
-    ("interval", "P178000000Y", "time-out-of-range"),
-    ("timestamp", "294276-12-31 23:59:59", "time-out-of-range"),
+    ("interval", "P178000000Y", "overflow"),
+    ("timestamp", "294276-12-31 23:59:59", "overflow"),
     ("timestamptz", "0001-12-31 23:59:59.5+00 BC", "0000-12-31T23:59:59.500000Z"),
     ("timetz", "00:00:10+00:53:28", "23:06:42Z"),
     ("date", "2023-02-29", "malformed"),
@@ -28,7 +28,7 @@ const SAMPLES: [(&str, &str, &str); 15] = [
     ("_int4", "{{1},{2}}", "multidimensional-array"),
     ("hstore", r#""a"=>NULL, "b"=>"\"""#, r#"{"a":null,"b":"\""}"#),
     ("vector", "[1,-2.5]", "[1.0, -2.5]"),
-    ("sparsevec", "{1:2}/40000", "too-many-dimensions"),
+    ("sparsevec", "{1:2}/40000", "overflow"),
 ];
 
 #[test]
@@ -37,7 +37,7 @@ fn rare_values_are_exact_or_refused() {
         let found = match read(name, text) {
             Ok(value) => java::text(&value),
             Err(Refusal::Malformed) => "malformed".to_owned(),
-            Err(Refusal::Misfit(misfit)) => misfit.cause.to_owned(),
+            Err(Refusal::Misfit(cause)) => cause.name().to_owned(),
         };
         assert_eq!(found, expected, "{name} {text}");
     }

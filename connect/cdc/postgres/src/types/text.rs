@@ -1,14 +1,8 @@
 //! The syntax of arrays and of `hstore`, as the server prints them.
 
 use super::Refusal::{self, Malformed};
-use klamm_connect_api::Misfit;
+use klamm_connect_core::carried::Cause;
 use std::{borrow::Cow, str::FromStr};
-
-const DIMENSIONS: Misfit = Misfit {
-    cause: "multidimensional-array",
-    remedy: "Records have null in place of an array with several dimensions. Store it as jsonb, or add the column \
-             to column.exclude.list.",
-};
 
 /// `None` is NULL.
 pub type Item<'a> = Option<Cow<'a, str>>;
@@ -30,7 +24,7 @@ pub fn array_items(text: &str, delimiter: char) -> Result<Vec<Item<'_>>, Refusal
     let text = if text.starts_with('[') { split(text, '=')?.1 } else { text };
     let mut rest = between(text, '{', '}')?;
     if rest.starts_with('{') {
-        return Err(Refusal::Misfit(DIMENSIONS));
+        return Err(Refusal::Misfit(Cause::Matrix));
     }
 
     let mut items = Vec::new();

@@ -5,8 +5,7 @@ use super::{
     text::{number, split},
 };
 use klamm_cdc::types::{DAY, SECOND, TimeForm, format_timestamp};
-use klamm_connect_api::Misfit;
-use klamm_connect_core::{Value, calendar::Calendar, logical::iso};
+use klamm_connect_core::{Value, calendar::Calendar, carried::Cause, logical::iso};
 
 /// A twelfth of 365.25 days.
 const MONTH: i64 = 2_629_800 * SECOND;
@@ -17,11 +16,7 @@ const MINUS_INFINITY: i64 = -9_223_372_036_832_400_000;
 const INFINITE_DAYS: i32 = -2_147_472_692;
 const MINUS_INFINITE_DAYS: i32 = -2_147_472_691;
 
-const OUT_OF_RANGE: Refusal = Refusal::Misfit(Misfit {
-    cause: "time-out-of-range",
-    remedy: "Records have null in place of a time or an interval that their type cannot hold. Set \
-             time.precision.mode=isostring or interval.handling.mode=string.",
-});
+const OUT_OF_RANGE: Refusal = Refusal::Misfit(Cause::Overflow);
 
 pub fn date(text: &str, form: TimeForm) -> Result<Value, Refusal> {
     let days = match text {

@@ -9,21 +9,26 @@ use super::{
 };
 use bigdecimal::BigDecimal;
 use klamm_cdc::DecimalMode;
-use klamm_connect_api::Misfit;
-use klamm_connect_core::{Kind, SchemaRef, Struct, Value, java};
+use klamm_connect_core::{Kind, SchemaRef, Struct, Value, carried::Cause, java};
 
-const NO_DECIMAL: Refusal = Refusal::Misfit(Misfit {
-    cause: "not-a-decimal",
-    remedy: "Records have null in place of NaN, of an infinite number, or of money with more places than \
-             money.fraction.digits. Set decimal.handling.mode to string or double.",
-});
-const TOO_SPARSE: Refusal = Refusal::Misfit(Misfit {
-    cause: "too-many-dimensions",
-    remedy: "Records have null in place of a sparsevec with over 32,767 dimensions. Store it as text, or add the \
-             column to column.exclude.list.",
-});
+const NO_DECIMAL: Refusal = Refusal::Misfit(Cause::NotADecimal);
+const TOO_SPARSE: Refusal = Refusal::Misfit(Cause::Overflow);
 
 impl Codec {
+    /// Says why the value that [`Codec::read`] returns is not that of the text.
+    pub fn loss(&self, text: &str, options: &TypeOptions) -> Option<Cause> {
+        match self {
+            Self::Interval if !options.interval_as_text && !options.interval_as_number => {
+                let calendar = text.split('T').next().unwrap_or_default();
+                let has_days = calendar.contains('D').then_some(Cause::Spelling);
+                if calendar.contains(['Y', 'M']) { Some(Cause::Months) } else { has_days }
+            }
+            Self::ZonedTime => (!text.ends_with("+00")).then_some(Cause::Spelling),
+            Self::Array(..) => text.starts_with('[').then_some(Cause::Spelling),
+            _ => None,
+        }
+    }
+
     /// `schema` is that of the field.
     pub fn read(&self, text: &str, schema: &SchemaRef, options: &TypeOptions) -> Result<Value, Refusal> {
         let record = |values| Value::Struct(Struct { schema: schema.clone(), values });

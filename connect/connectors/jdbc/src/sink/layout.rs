@@ -3,7 +3,9 @@
 use super::keys;
 use crate::{database::list_names, rest};
 use klamm_connect_api::SinkRecord;
-use klamm_connect_core::{Data, Kind, Schema, SchemaRef, Settings, Value, evolution::Generation};
+use klamm_connect_core::{
+    Data, Kind, Schema, SchemaRef, Settings, Value, carried::Carried, evolution::Generation,
+};
 use std::borrow::Cow;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -40,6 +42,14 @@ impl Part {
             Place::Key => Cow::Borrowed(&record.record.key.value),
             Place::KeyField(index) => field(&record.record.key, index),
             Place::ValueField(index) => field(&record.record.value, index),
+        }
+    }
+
+    pub fn is_at(&self, carried: &Carried) -> bool {
+        match (self.place, carried.is_of_key(), carried.fields()) {
+            (Place::Key, true, []) => true,
+            (Place::KeyField(_), true, [name]) | (Place::ValueField(_), false, [name]) => *name == self.name,
+            _ => false,
         }
     }
 }

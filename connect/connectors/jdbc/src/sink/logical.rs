@@ -66,6 +66,13 @@ pub fn widen(schema: &Schema, value: &Value, column: &Column) -> Option<Value> {
         (Value::Int32(days), SqlType::Text) if Meaning::of_plain(schema) == Some(Meaning::Date) => {
             Some(Value::String(time::format_date((*days).into(), Calendar::Gregorian)))
         }
+        (Value::Int64(_), SqlType::Text)
+            if let Some(meaning @ Meaning::LocalTimestamp(_)) = Meaning::of_plain(schema) =>
+        {
+            let text =
+                time::format_timestamp(Unit::Micros.count(meaning.read(value).ok()?.epoch_nanos()?).ok()?);
+            Some(Value::String(text.trim_end_matches('0').trim_end_matches('.').to_owned()))
+        }
         _ => None,
     }
 }

@@ -37,7 +37,7 @@ impl Misfits {
     }
 
     pub fn report(&mut self, run: &Run, rejected: &[Rejected]) {
-        let Run { plan, rows, orphans } = run;
+        let Run { plan, rows, orphans, .. } = run;
         let target = &plan.target;
         if target.columns.is_empty() {
             return;

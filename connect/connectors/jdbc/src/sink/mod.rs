@@ -1,5 +1,6 @@
 //! Writes records to tables.
 
+mod carried;
 mod cell;
 mod compare;
 mod copy;
@@ -12,6 +13,7 @@ mod layout;
 mod logical;
 mod lookup;
 mod misfits;
+mod moves;
 mod names;
 mod plan;
 mod planner;

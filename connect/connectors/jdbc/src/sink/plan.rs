@@ -1,22 +1,24 @@
 //! The columns to which the records of one topic and schema are written.
 
 use super::{
+    carried,
     cell::Encoder,
     evolve::Named,
     fit, keys,
     layout::Part,
-    logical,
+    logical, moves,
     state::TableState,
     statement::{Action, Row, Target},
     table::Table,
 };
 use crate::{
-    database::{Cause, Column, Failure, Parameter, TableName, list_names},
-    rest::Rest,
+    database::{Cause, Column, Failure, Parameter, Statement, TableName, list_names},
+    rest::{self, Rest},
 };
 use klamm_connect_api::SinkRecord;
 use klamm_connect_core::{
-    Defaults, Distortion, SchemaRef, Settings,
+    Defaults, Distortion, SchemaRef, Settings, Value,
+    carried::{self as header, Carried, VALUES_HEADER},
     evolution::{
         COLUMNS_HEADER, ColumnType, DeclaredField, Identity, Stamp, Target as StatedTarget, UNCHANGED_HEADER,
         header_text, is_unavailable, unchanged_fields,
@@ -37,6 +39,10 @@ pub struct Plan {
     /// One for each column of the target.
     bindings: Vec<Binding>,
     available: Vec<Part>,
+    /// The columns of the unavailable parts.
+    kept: Vec<Column>,
+    deletes_rows: bool,
+    drops_rejected: bool,
     defaults: Defaults,
     allows_rounding: bool,
     creates_tables: bool,
@@ -62,6 +68,7 @@ struct Binding {
     /// The type of the column, if it does not hold each value of the field and no user has asked for its rounding.
     narrow_type: Option<ColumnType>,
     is_retyped: bool,
+    may_widen: bool,
 }
 
 pub fn stamp_text(record: &SinkRecord) -> Option<&str> {
@@ -108,6 +115,9 @@ impl Plan {
             replaces_rows,
             bindings: Vec::new(),
             available,
+            kept: Vec::new(),
+            deletes_rows: settings.flag(&keys::DELETE),
+            drops_rejected: header::drops_rejected(settings),
             defaults: Defaults::of(settings, false),
             allows_rounding: Distortion::Rounded.is_accepted(settings),
             creates_tables: settings.flag(&keys::CREATE),
@@ -126,6 +136,10 @@ impl Plan {
         let history = &state.history;
         for (name, part) in named {
             if self.keeps_value(part) {
+                self.kept.extend(table.column(name).cloned());
+                continue;
+            }
+            if part.origin.as_deref() == Some(rest::UNKNOWN) && table.column(name).is_none() {
                 continue;
             }
 
@@ -143,6 +157,7 @@ impl Plan {
                     .filter(|_| history.is_retyped(name) || !fit::is_declared(column, part, may_be_own))
                     .filter(|_| !self.allows_rounding),
                 is_retyped: history.is_retyped(name) || history.is_set_aside(name),
+                may_widen: history.owns(name),
             });
             self.target.keys += usize::from(part.is_key);
             self.target.conflict.extend(part.is_key.then(|| column.name.clone()));
@@ -181,6 +196,29 @@ impl Plan {
             && self.stamp_text.as_deref() == stamp_text(record)
             && self.unavailable.iter().all(&is_left_out)
             && !self.available.iter().any(&is_left_out)
+            && !self.needs_wider_column(record)
+    }
+
+    fn needs_wider_column(&self, record: &SinkRecord) -> bool {
+        header_text(&record.record.headers, VALUES_HEADER).is_some()
+            && self.bindings.iter().zip(&self.target.columns).any(
+                |(Binding { part, may_widen, .. }, column)| {
+                    *may_widen && carried::needed_type(self.target.dialect, column, part, record).is_some()
+                },
+            )
+    }
+
+    /// Returns the statement that must precede this row, if it belongs to a changed key ([`moves`]).
+    pub fn moving(&self, encoder: &Encoder, record: &SinkRecord, row: &Row) -> Option<Statement> {
+        let all = Some(Carried::of(&record.record)).filter(|all| !all.is_empty() && self.replaces_rows)?;
+
+        let other = self.bindings[..self.target.keys].iter().enumerate().map(|(at, Binding { part, .. })| {
+            let found = all.iter().find(|one| one.cause == header::Cause::OtherKey && part.is_at(one))?;
+            let value = header::key_value(found.text.as_ref()?, &part.value(record))?;
+            Some(self.encode(at, encoder, record, &value).ok()?.0)
+        });
+        let other = other.collect::<Option<Vec<_>>>().filter(|cells| !cells.is_empty())?;
+        moves::statement(&self.target, row, &other, &self.kept, self.deletes_rows)
     }
 
     pub fn row(&self, encoder: &Encoder, record: &SinkRecord, index: usize) -> Result<Row, Failure> {
@@ -214,8 +252,13 @@ impl Plan {
         encoder: &Encoder,
         record: &SinkRecord,
     ) -> Result<(Parameter, bool), Failure> {
-        let Binding { part, narrow_type, is_retyped } = &self.bindings[at];
+        let part = &self.bindings[at].part;
         let column = &self.target.columns[at];
+        let exact = carried::value(self.target.dialect, column, part, record);
+        let cause = if self.drops_rejected { Cause::Other } else { Cause::Row };
+        if let Some(value) = exact.map_err(|error| Failure::new(cause, error.0))? {
+            return Ok((encoder.parameter(&value, None, column.kind).map_err(Failure::other)?, false));
+        }
 
         let value = part.value(record);
         let value = self.defaults.apply(&part.schema, &value);
@@ -230,6 +273,18 @@ impl Plan {
                 format!("{} belongs to the primary key, and is null", part.name),
             ));
         }
+        self.encode(at, encoder, record, value)
+    }
+
+    fn encode(
+        &self,
+        at: usize,
+        encoder: &Encoder,
+        record: &SinkRecord,
+        value: &Value,
+    ) -> Result<(Parameter, bool), Failure> {
+        let Binding { part, narrow_type, is_retyped, .. } = &self.bindings[at];
+        let column = &self.target.columns[at];
 
         let bad = |why: String| Failure::new(Cause::Row, why).during(format_args!("field {}", part.name));
         let converted =

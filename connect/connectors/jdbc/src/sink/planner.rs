@@ -1,6 +1,7 @@
 //! Finds the [`Plan`] of each record, and creates or alters its table.
 
 use super::{
+    carried,
     cell::Encoder,
     evolve::{self, Evidence, Named},
     fit,
@@ -360,6 +361,7 @@ impl Planner {
             let evidence =
                 Evidence { before: &stored.history, after, at: arrival.at, is_from_table, is_stated };
             evolve::widen_columns(table, &named, &evidence).await?;
+            carried::widen_columns(table, &named, record, &mut state.history).await?;
             if state.is_key_due {
                 evolve::change_key(table, &mut state, self.settings.flag(&keys::DELETE)).await?;
             } else {

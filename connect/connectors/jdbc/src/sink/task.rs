@@ -9,6 +9,7 @@
 //!    as they are between this check and the commit.
 
 use super::{
+    carried::ALLOW_ZERO_DATES,
     cell::Encoder,
     copy::KeyedTable,
     keys,
@@ -303,11 +304,13 @@ impl Task {
                 }
                 plan => plan?,
             };
-            if !runs.last().is_some_and(|run| Arc::ptr_eq(&run.plan, &plan)) {
-                runs.push(Run { plan, rows: Vec::new(), orphans: Vec::new() });
+            let row = plan.row(&self.encoder, record, index);
+            let moving = row.as_ref().ok().and_then(|row| plan.moving(&self.encoder, record, row));
+            if moving.is_some() || !runs.last().is_some_and(|run| Arc::ptr_eq(&run.plan, &plan)) {
+                runs.push(Run { plan, rows: Vec::new(), moving, orphans: Vec::new() });
             }
             let run = runs.last_mut().expect("there is one for the plan");
-            match run.plan.row(&self.encoder, record, index) {
+            match row {
                 Err(Failure { cause: Cause::Row, message }) => rejects.add(index, message)?,
                 Err(failure) => return Err(failure),
                 Ok(row) if row.size() > largest => {
@@ -330,6 +333,7 @@ impl Task {
         const POSTGRES: usize = 1 << 29;
         if self.largest_request.is_none() && self.encoder.dialect == Dialect::MySql {
             let connection = self.database.connection().await?;
+            connection.command(ALLOW_ZERO_DATES).await?;
             let text = connection.text("SELECT CAST(@@max_allowed_packet AS CHAR)").await?;
             self.largest_request = text.parse().ok();
         }

@@ -5,11 +5,11 @@
 //! which does not tell the row. Only if that fails too, a third attempt checks them after each statement.
 
 use super::{
-    keys,
+    keys, moves,
     plan::Plan,
     statement::{Action, GUARD_ERROR, Row, Target},
 };
-use crate::database::{Cause, Connection, Dialect, Failure};
+use crate::database::{Cause, Connection, Dialect, Failure, Statement};
 use klamm_connect_api::{Rejected, SinkRecord};
 use klamm_connect_core::{DataError, Distortion, Settings, common};
 use std::sync::Arc;
@@ -24,6 +24,8 @@ const STALE_ROW: &str = ". If a stale row of the copy has that value, delete it 
 pub struct Run {
     pub plan: Arc<Plan>,
     pub rows: Vec<Row>,
+    /// It precedes the rows.
+    pub moving: Option<Statement>,
     /// The positions of the records with an unchanged value that have found no row to keep it.
     pub orphans: Vec<usize>,
 }
@@ -67,13 +69,16 @@ async fn write_runs(
     most: usize,
     mut rejects: Option<&mut Rejects<'_>>,
 ) -> Result<(), Failure> {
-    for Run { plan, rows, orphans } in runs {
+    for Run { plan, rows, moving, orphans } in runs {
         // An upsert that leaves out a NOT NULL column fails even if its row exists.
         let is_partial =
             plan.target.action == Action::Upsert && plan.replaces_rows && !plan.unavailable.is_empty();
         let update = is_partial.then(|| plan.target.with_action(Action::Update));
         orphans.clear();
 
+        if let Some(statement) = moving {
+            moves::execute(connection, statement.clone()).await?;
+        }
         if let Some((target, positions)) = &plan.adoption {
             adopt(connection, target, positions, rows, most).await?;
         }

@@ -7,7 +7,9 @@ use crate::{
     time::{self, DAY, Times},
 };
 use bigdecimal::BigDecimal;
-use klamm_connect_core::{Field, Kind, Logical, Schema, Settings, Value};
+use klamm_connect_core::{
+    Field, Kind, Logical, Schema, Settings, Value, calendar::Calendar, carried::Cause, logical::iso,
+};
 
 /// The handling of a date of MySQL that is not in the calendar.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -50,8 +52,8 @@ pub struct Decoder {
     is_year_a_date: bool,
     zero_date: ZeroDate,
     /// The user has chosen what these values become.
-    pub has_chosen_zero_dates: bool,
-    pub has_chosen_unsigned: bool,
+    has_chosen_zero_dates: bool,
+    has_chosen_unsigned: bool,
 }
 
 type Decoded = (Value, Option<Rest>);
@@ -61,11 +63,7 @@ impl Decoder {
         // It applies to JDBC's NUMERIC, and MySQL's drivers report DECIMAL.
         let numeric = if address.dialect == Dialect::MySql { "none" } else { numeric_mapping(settings) };
         // MariaDB's driver does not have the parameter.
-        let zero_date = if address.is_mariadb {
-            ZeroDate::Null
-        } else {
-            ZeroDate::given(address).unwrap_or(ZeroDate::Fail)
-        };
+        let zero_date = ZeroDate::given(address).filter(|_| !address.is_mariadb).unwrap_or(ZeroDate::Null);
 
         Self {
             dialect: address.dialect,
@@ -219,6 +217,43 @@ impl Decoder {
         self.has_chosen_zero_dates && self.turns_zero_to_null(column)
     }
 
+    /// Returns the true value, unless [`Decoder::decode`] has given it or the user has chosen that result.
+    pub fn carried(&self, kind: SqlType, bytes: &[u8], decoded: Option<&Decoded>) -> Option<(Cause, String)> {
+        let text = || String::from_utf8_lossy(bytes).into_owned();
+        let has_day = matches!(kind, SqlType::Date | SqlType::Local | SqlType::Instant);
+        let days = || time::parse_date(str::from_utf8(bytes).ok()?, Calendar::Gregorian);
+
+        let cause = match decoded {
+            _ if has_day && self.dialect == Dialect::MySql && days().is_none() => {
+                return (!self.has_chosen_zero_dates).then(|| (Cause::ZeroDate, text()));
+            }
+            Some((value @ (Value::Date(_) | Value::Timestamp(_)), rest)) if has_day => {
+                return Some((Cause::JulianDate, self.in_gregorian(value, *rest, bytes)?));
+            }
+            Some((_, Some(Rest::Unsigned))) if !self.has_chosen_unsigned => Cause::Overflow,
+            None if matches!(bytes, b"NaN" | b"Infinity" | b"-Infinity") => Cause::NotADecimal,
+            None => Cause::Overflow,
+            Some(_) => return None,
+        };
+        Some((cause, text()))
+    }
+
+    /// Returns `None` if the Gregorian calendar gives the value the date of `text`.
+    fn in_gregorian(&self, value: &Value, rest: Option<Rest>, text: &[u8]) -> Option<String> {
+        let text = str::from_utf8(text).ok().filter(|text| *text < "1583" || text.ends_with(" BC"))?;
+        let days = time::parse_date(text, Calendar::Gregorian)?;
+        let shift = days - time::parse_date_leniently(text, self.times.calendar)?;
+
+        match (value, rest.unwrap_or(Rest::Micros(0))) {
+            _ if shift == 0 => None,
+            (Value::Timestamp(millis), Rest::Micros(micros)) => {
+                let micros = i128::from(*millis) * 1000 + i128::from(micros + shift * DAY);
+                Some(iso::format_timestamp(micros * 1000, 'T') + "Z")
+            }
+            _ => Some(iso::format_date(days)),
+        }
+    }
+
     /// `kind` is the result of [`Decoder::kind`]. Returns `None` for a value that its field cannot hold.
     pub fn decode(&self, column: &Column, kind: SqlType, bytes: &[u8]) -> Option<Decoded> {
         let value = match (self.dialect, column.kind) {
@@ -318,16 +353,6 @@ impl Decoder {
 fn decimal(text: &str, scale: i32) -> Option<BigDecimal> {
     let number: BigDecimal = text.parse().ok()?;
     Some(number.with_scale(scale.into())).filter(|scaled| *scaled == number)
-}
-
-/// What a user can do about a value that [`Decoder::decode`] refuses.
-pub fn remedy(dialect: Dialect, kind: SqlType) -> &'static str {
-    match (dialect, kind) {
-        (Dialect::MySql, SqlType::Date | SqlType::Local | SqlType::Instant) => {
-            "zeroDateTimeBehavior=CONVERT_TO_NULL in the URL makes a zero date null"
-        }
-        _ => "A query can cast the column to text, or to a numeric with a scale",
-    }
 }
 
 fn rest_of(micros: i64) -> Option<Rest> {

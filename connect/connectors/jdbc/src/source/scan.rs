@@ -2,7 +2,7 @@
 
 use super::{
     cursor::{Cursor, Mode},
-    fields::{Decoder, remedy},
+    fields::Decoder,
     keys,
     order::Order,
     overlap::Place,
@@ -11,27 +11,18 @@ use super::{
 use crate::{
     database::{Address, Column, Dialect, Failure, Row, SqlType},
     mapping::{JAVA, MARK},
-    rest::Rest,
     time::{self, Zone},
 };
-use klamm_connect_api::{Misfit, Position, Remarks};
-use klamm_connect_core::{Data, Field, Header, Kind, Problem, Schema, SchemaRef, Settings, Struct, Value};
+use klamm_connect_api::{Position, Remarks};
+use klamm_connect_core::{
+    Data, Field, Header, Kind, Problem, Schema, SchemaRef, Settings, Struct, Value,
+    carried::{Carried, VALUE},
+};
 use twox_hash::XxHash3_64;
 
 /// The parameter of a row's schema that lists, as JSON, the `NOT NULL` columns with optional fields. A connector
 /// that has no note for the topic continues from it.
 pub const OPTIONAL_PARAMETER: &str = "klamm.optional";
-
-const ZERO_DATE: Misfit = Misfit {
-    cause: "zero-date",
-    remedy: "A date that is not in the calendar becomes null. Correct the rows, or add \
-             zeroDateTimeBehavior=CONVERT_TO_NULL to the URL to accept this.",
-};
-const UNSIGNED: Misfit = Misfit {
-    cause: "unsigned-as-negative",
-    remedy: "A value from 2^63 is negative for all consumers but Klamm's JDBC sink. Set \
-             bigint.unsigned.handling.mode to precise for a decimal, or to long to accept this.",
-};
 
 /// The kind of time that orders the rows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -218,43 +209,37 @@ impl Scan {
     /// Returns the value and the headers of a row's record, and its size.
     pub fn record(&mut self, row: &Row, remarks: &Remarks) -> Result<(Data, Vec<Header>, usize), Failure> {
         let (mut values, mut headers, mut size) = (Vec::with_capacity(self.columns.len()), Vec::new(), 0);
+        let mut carried = Vec::new();
         for (index, column) in self.columns.iter().enumerate() {
             let Some(bytes) = row.bytes(index)? else {
                 values.push(Value::Null);
                 continue;
             };
-            let (value, rest) = self.decoder.decode(column, self.kinds[index], bytes).ok_or_else(|| {
-                let shown = String::from_utf8_lossy(&bytes[..bytes.len().min(40)]);
+            let decoded = self.decoder.decode(column, self.kinds[index], bytes);
+            let exact = self.decoder.carried(self.kinds[index], bytes, decoded.as_ref());
+            let Some((value, rest)) = decoded.or(exact.is_some().then_some((Value::Null, None))) else {
                 let name = &column.name;
-                let remedy = remedy(self.decoder.dialect, column.kind);
-                Failure::other(format!(
-                    "the column {name} has the value {shown:?}, which its field cannot hold. {remedy}"
-                ))
-            })?;
-            let misfit = match (&value, rest) {
-                (Value::Null, _) if !self.decoder.has_chosen_zero_dates => Some(ZERO_DATE),
-                (_, Some(Rest::Unsigned)) if !self.decoder.has_chosen_unsigned => Some(UNSIGNED),
-                _ => None,
+                return Err(Failure::other(format!(
+                    "the column {name} has a zero date. Remove zeroDateTimeBehavior from the URL"
+                )));
             };
-            if let Some(misfit) = misfit {
-                let table = self.schema.name.as_deref().unwrap_or("query");
-                remarks.count_misfits(misfit, &format!("{table}.{}", column.name), 1);
-            }
+            carried
+                .extend(exact.map(|(cause, text)| Carried::new(&[VALUE, &column.name], cause, Some(text))));
 
             size += bytes.len();
             headers.extend(rest.map(|rest| rest.header(&column.name)));
             values.push(value);
         }
-        headers.extend(self.stamp.clone());
+        headers.extend(self.stamp.clone().into_iter().chain(Carried::header(&carried)));
 
-        let schema = self.schema_of(&values, remarks);
+        let schema = self.schema_of(&values, &carried, remarks);
         let value = Value::Struct(Struct { schema: schema.clone(), values });
         Ok((Data::new(&schema, value), headers, size))
     }
 
     /// A topic can have a required field for a column that an outer join or a zero date makes null. Java fails there.
     /// Such a field is optional in this record alone, so that the others keep their bytes.
-    fn schema_of(&mut self, values: &[Value], remarks: &Remarks) -> SchemaRef {
+    fn schema_of(&mut self, values: &[Value], carried: &[Carried], remarks: &Remarks) -> SchemaRef {
         let needed = || {
             self.schema
                 .fields()
@@ -271,7 +256,10 @@ impl Scan {
             self.widened = self.with_optional(|index| values[index].is_null()).shared();
 
             let fields = self.schema.fields().iter().zip(values);
-            for (field, _) in fields.filter(|(field, value)| !field.schema.optional && value.is_null()) {
+            let nulls = fields.filter(|(field, value)| !field.schema.optional && value.is_null());
+            for (field, _) in
+                nulls.filter(|(field, _)| carried.iter().all(|one| one.fields()[0] != field.name))
+            {
                 let subject = format!("the required field {} of {}", field.name, self.input);
                 remarks.notify(
                     &subject,

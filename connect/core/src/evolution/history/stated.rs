@@ -277,7 +277,10 @@ impl Transition {
             found[place] = self.history.find_by_id(&ids[place], &fields[place], &found, is_current);
         }
 
-        let is_ddl = self.history.lineage.is_some_and(|known| known.version != stamp.version);
+        // Plain JSON without a header has no types at all, so nothing shows that DDL has changed one.
+        let has_types = fields.iter().any(|field| field.kind.is_some())
+            && self.history.entries.iter().any(|entry| entry.kind.is_some());
+        let is_ddl = has_types && self.history.lineage.is_some_and(|known| known.version != stamp.version);
         let mut placed = Vec::new();
         for ((field, id), known) in fields.iter().zip(ids).zip(&found) {
             let at = self.place_field(field, id, *known, is_current, is_ddl);

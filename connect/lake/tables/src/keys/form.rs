@@ -98,7 +98,10 @@ impl Kind {
 
     /// Returns the JSON of the same value in this kind. Only a schema makes a text a time.
     fn convert(self, value: &Datum<'_>) -> Option<String> {
-        let value = if let Datum::Logical { meant, .. } = value { meant } else { value };
+        // The key of plain JSON has no types, although its row has.
+        if let Datum::Logical { meant, plain } = value {
+            return self.convert(meant).or_else(|| self.convert(plain).filter(|_| self != Self::Text));
+        }
         let written = value.to_string();
         let plain = json::parse(written.as_bytes()).ok()?;
         let text = plain.to_name();

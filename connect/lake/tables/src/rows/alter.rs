@@ -19,13 +19,6 @@ impl Growth {
         use Primitive as P;
         let Some(current) = column.cells.primitive() else { return Ok(()) };
 
-        // An upgrade alone must not give the readers of a decimal column a string.
-        let is_inherited =
-            column.notes.path.split('.').next().is_some_and(|name| self.inherited.contains(name));
-        let is_decimal = |kind| matches!(kind, P::Decimal { .. });
-        column.notes.may_become_text |= *shape == Shape::Plain(P::String)
-            || (self.role != Role::Log && !is_inherited && is_decimal(wanted) && is_decimal(current));
-
         let Some(wider) = current.widened_for(self.dialect.column_type(wanted)) else { return Ok(()) };
         match (current, wanted) {
             // A column of plain numbers keeps getting them (docs/internals/connect.md).
@@ -77,11 +70,11 @@ impl Growth {
         }
 
         self.commit_first()?;
-        let is_empty = !column.valid.contains(&true);
-        if is_empty {
-            self.replace_cells(column, Cells::of(kind));
-        }
-        Ok(is_empty)
+        let has_cells = column.valid.contains(&true);
+        self.replace_cells(column, Cells::of(kind));
+
+        // They are from earlier items of the same record, which must begin again.
+        if has_cells { Err(Need::Commit) } else { Ok(true) }
     }
 
     pub fn commit_first(&self) -> Result<(), Need> {

@@ -41,8 +41,6 @@ pub struct Notes {
     pub former_meaning: Option<FormerMeaning>,
     /// The fields of this struct whose columns a user has dropped.
     pub dropped: Vec<Identity>,
-    /// Its schema allows values that only a string holds.
-    pub may_become_text: bool,
     pub doc: Option<String>,
     /// Another program has added a type that no record can fill.
     pub foreign: Option<P>,

@@ -10,7 +10,6 @@ use super::{
     is_large,
     memo::FormerMeaning,
     misfits::{MISMATCH, NO_COLUMN, ROUNDED},
-    rules::FixedType,
 };
 use iceberg::spec::Transform;
 use klamm_connect_columns::{Cells, Datum, Fit, Member, Primitive, json};
@@ -92,6 +91,9 @@ impl Growth {
                 if fit.is_none() {
                     self.widen(column, value)?;
                     fit = self.store(column, value).or_else(|| self.store_cast(column, value));
+                }
+                if fit.is_none() && self.make_text(column)? {
+                    fit = self.store(column, value);
                 }
                 Ok(self.rest_of_scalar(column, value, fit))
             }
@@ -178,12 +180,14 @@ impl Growth {
             _ => self.nest(column, Cells::Struct(Vec::new()), depth),
         }
 
-        if column.cells.primitive() == Some(Primitive::String)
-            && self.rules.fixed_type(&column.notes.path) == Some(FixedType::Scalar(Primitive::String))
-        {
-            return self.push(column, &Datum::Text(value.to_string().into()), depth);
+        if column.cells.primitive() == Some(Primitive::String) {
+            // As for a number, the rest tells that the value was no string.
+            let json = value.to_string();
+            self.push(column, &Datum::Text(json.as_str().into()), depth)?;
+            return Ok((!self.is_fixed(column)).then_some(json));
         }
 
+        let mut is_other_type = false;
         let outcome = match (&mut column.cells, value) {
             (Cells::Struct(_), Datum::Object(members)) => {
                 Nested::Stored(self.push_members(column, members, depth)?.finish())
@@ -206,7 +210,10 @@ impl Growth {
             (Cells::Map(_, entry), Datum::Map(entries)) => {
                 self.push_entries(entry, entries.iter().map(|(key, value)| (key.clone(), value)), depth + 1)?
             }
-            _ => Nested::Unfit,
+            _ => {
+                is_other_type = true;
+                Nested::Unfit
+            }
         };
 
         let stays = !is_new || self.settle(column);
@@ -214,10 +221,14 @@ impl Growth {
             self.nulls += column.end();
             return Ok(rest);
         }
-        if has_scalar(value) {
-            self.count_misfit(if stays { MISMATCH } else { NO_COLUMN }, column);
-        }
         column.resize(rows);
+        if has_scalar(value) {
+            let is_mismatch = stays && is_other_type;
+            if is_mismatch && self.make_text(column)? {
+                return self.push_nested(column, value, depth);
+            }
+            self.count_misfit(if is_mismatch { MISMATCH } else { NO_COLUMN }, column);
+        }
         self.nulls += column.push_null();
         Ok(Some(value.to_string()))
     }

@@ -3,7 +3,7 @@
 use super::{
     Dialect, Need,
     column::{self, Column, Notes, is_untyped, untyped},
-    misfits::Misfits,
+    misfits::{MISMATCH, Misfits},
     rules::{ColumnRules, FixedType},
 };
 use iceberg::spec::Transform;
@@ -13,7 +13,7 @@ use klamm_connect_core::{
     evolution::Role,
     logical::{Meaning, Unit},
 };
-use std::{collections::BTreeSet, sync::Arc};
+use std::sync::Arc;
 
 const MOST_COLUMNS: usize = 1000;
 /// Only for scalars of the top level, so that an object with ids as its names does not shut them out.
@@ -26,8 +26,6 @@ pub struct Growth {
     pub dialect: Dialect,
     pub role: Role,
     pub rules: Arc<ColumnRules>,
-    /// The top-level columns that an earlier version has created, and whose fields have kept their type.
-    pub inherited: BTreeSet<String>,
     /// The files of the table can be written again.
     pub is_rewritable: bool,
     /// That may happen for a wider type, without the user asking for it.
@@ -44,6 +42,8 @@ pub struct Growth {
     /// Stored values may not fit a new type.
     pub needs_rest: bool,
     pub misfits: Misfits,
+    /// The path of a column for which the present record must be rejected.
+    pub mismatch: Option<String>,
     is_frozen: bool,
 }
 
@@ -53,7 +53,6 @@ impl Growth {
             dialect,
             role: Role::Log,
             rules: Arc::default(),
-            inherited: BTreeSet::new(),
             is_rewritable: may_retype,
             may_retype,
             knows_large: false,
@@ -63,6 +62,7 @@ impl Growth {
             is_altered: false,
             needs_rest: false,
             misfits: Misfits::new(),
+            mismatch: None,
             is_frozen: false,
         }
     }
@@ -73,6 +73,11 @@ impl Growth {
     }
 
     pub fn count_misfit(&mut self, misfit: Misfit, column: &Column) {
+        if misfit == MISMATCH && !self.is_frozen && !column.notes.is_reserved {
+            self.mismatch = (!self.rules.accepts_mismatches).then(|| column.notes.path.clone());
+            return;
+        }
+
         // Records can have any number of names that get no column.
         let key = (misfit, column.notes.path.clone());
         let is_listed = self.misfits.len() < MOST_COLUMNS || self.misfits.contains_key(&key);
@@ -278,9 +283,6 @@ impl Growth {
         if self.is_frozen || self.rules.fixed_type(&column.notes.path).is_some() {
             return Ok(());
         }
-        if column.notes.may_become_text && matches!(value, Datum::Text(_) | Datum::Decimal(_)) {
-            return self.retype(column, P::String).map(drop);
-        }
 
         let notes = &mut column.notes;
         let promotes = self.dialect == Dialect::Iceberg;
@@ -304,5 +306,18 @@ impl Growth {
             _ => {}
         }
         Ok(())
+    }
+
+    /// The last resort for a value that no other type holds beside the stored ones. Returns false if the column must
+    /// keep its type.
+    pub fn make_text(&mut self, column: &mut Column) -> Result<bool, Need> {
+        let is_fixed = self.is_frozen
+            || self.rules.accepts_mismatches
+            || column.notes.is_reserved
+            || column.notes.foreign.is_some();
+        if is_fixed || column::has_kept_id(column) || column.cells.primitive() == Some(Primitive::String) {
+            return Ok(false);
+        }
+        self.retype(column, Primitive::String)
     }
 }

@@ -20,7 +20,7 @@ use crate::{
 };
 use arrow_array::{Array, ArrayRef, RecordBatch, StringArray, StructArray, cast::AsArray, new_null_array};
 use arrow_schema::{DataType, Fields};
-use iceberg::spec::{NestedField, NestedFieldRef, PrimitiveType, SchemaRef, Type};
+use iceberg::spec::{NestedField, NestedFieldRef, SchemaRef, Type};
 use klamm_connect_columns::{Datum, Primitive, Shape, json};
 use klamm_connect_core::logical::iso;
 use parquet::arrow::PARQUET_FIELD_ID_META_KEY;
@@ -33,19 +33,12 @@ pub struct Migration {
     steps: Vec<Step>,
 }
 
-/// A stored column that gets another type.
-pub struct Conversion {
-    pub path: String,
-    pub is_decimal_as_text: bool,
-}
-
 /// The way to one field of the new schema.
 struct Step {
     field: NestedFieldRef,
     known: KnownColumn,
     /// The position of the stored field that it continues.
     source: Option<usize>,
-    was_decimal: bool,
     below: Vec<Self>,
     /// Its values are stored again, or those of a field below it.
     converts: bool,
@@ -84,9 +77,6 @@ fn plan(stored: &[NestedFieldRef], fields: &[NestedFieldRef], parent: &KnownColu
             renames: source.is_some_and(|at| stored[at].name != field.name)
                 || below.iter().any(|step| step.renames),
             shares_name: parent.field(&format!("{}__old_1", field.name)).is_some(),
-            was_decimal: source.is_some_and(|at| {
-                matches!(*stored[at].field_type, Type::Primitive(PrimitiveType::Decimal { .. }))
-            }),
             known,
             source,
             below,
@@ -128,15 +118,15 @@ impl Migration {
         Ok(is_needed.then_some(Self { stored, dialect, steps }))
     }
 
-    pub fn conversions(&self) -> Vec<Conversion> {
+    /// The paths of the stored columns that get another type.
+    pub fn conversions(&self) -> Vec<String> {
         let mut found = Vec::new();
         let mut open: Vec<_> = self.steps.iter().map(|step| (step.field.name.clone(), step)).collect();
 
         while let Some((path, step)) = open.pop() {
             open.extend(step.below.iter().map(|below| (format!("{path}.{}", below.field.name), below)));
             if step.converts && step.source.is_some() && step.below.is_empty() {
-                let is_text = *step.field.field_type == Type::Primitive(PrimitiveType::String);
-                found.push(Conversion { path, is_decimal_as_text: step.was_decimal && is_text });
+                found.push(path);
             }
         }
         found
@@ -257,8 +247,8 @@ fn take_rest<'a>(rest: &mut Datum<'a>, step: &Step, is_null: bool, dialect: Dial
     // Beside a cell, another spelling is another field.
     let is_own = |member: &str| member == name || identity.aliases.iter().any(|alias| alias == member);
     let exact = members.iter().position(|member| is_own(&member.0));
-    let similar =
-        || members.iter().position(|member| is_null && identity.has_name(&dialect.column_name(&member.0)));
+    let is_similar = |member: &str| member != NAMES && identity.has_name(&dialect.column_name(member));
+    let similar = || members.iter().position(|member| is_null && is_similar(&member.0));
     let Some(at) = exact.or_else(similar) else { return (name, Datum::Null) };
 
     let (name, value) = members.remove(at);

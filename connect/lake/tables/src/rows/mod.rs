@@ -26,14 +26,18 @@ use column::Column;
 use growth::Growth;
 use iceberg::spec::{PrimitiveType, Schema, SchemaRef, Type};
 use klamm_connect_columns::{Cells, Datum, Primitive, Shape, Slot};
-use klamm_connect_core::evolution::{History, Role};
+use klamm_connect_converters::json::{KEY_TYPES_HEADER, VALUE_TYPES_HEADER};
+use klamm_connect_core::{
+    common,
+    evolution::{History, Role},
+};
 use std::{collections::HashSet, sync::Arc};
 
 pub use dialect::Dialect;
 pub use expected::Compared;
 pub use fill::{NAMES, escape};
 pub use memo::{MEMO_PROPERTY, Memo};
-pub use migration::{Conversion, Migration};
+pub use migration::Migration;
 pub use misfits::{MISFITS_OF_COLUMNS, Misfits, ROUNDED};
 pub use rules::{ColumnRules, FixedType, LOWERCASE, RENAMES, TYPES};
 pub use schemas::Background;
@@ -265,8 +269,12 @@ impl Rows {
     ) -> Result<(), Unfit> {
         let rows = self.len();
         self.growth.has_rows = rows > 0;
+        self.growth.mismatch = None;
 
-        self.fill(envelope, row, change).inspect_err(|_| self.root.resize(rows)).map_err(Unfit::Needs)
+        let filled = self.fill(envelope, row, change).map_err(Unfit::Needs);
+        let checked =
+            filled.and_then(|()| self.growth.mismatch.take().map_or(Ok(()), |path| Err(refusal(&path))));
+        checked.inspect_err(|_| self.root.resize(rows))
     }
 
     fn fill(
@@ -283,7 +291,7 @@ impl Rows {
 
         // The limit of columns is only for the fields of records.
         let columns = std::mem::take(&mut self.growth.columns);
-        let filled = self.fill_own(envelope, change, &mut rest);
+        let filled = self.fill_own(envelope, row.shape != Shape::Any, change, &mut rest);
         self.growth.columns += columns;
         filled?;
 
@@ -302,16 +310,20 @@ impl Rows {
     fn fill_own(
         &mut self,
         envelope: &Envelope<'_>,
+        is_typed: bool,
         change: Option<&Change<'_>>,
         rest: &mut fill::Members,
     ) -> Result<(), Need> {
+        // The columns have the types already. A bad record keeps them for its replay.
+        let is_kept =
+            |header: &&(&str, _)| !is_typed || ![KEY_TYPES_HEADER, VALUE_TYPES_HEADER].contains(&header.0);
         let values = [
             Some(Datum::Long(envelope.partition.into())),
             Some(Datum::Long(envelope.offset)),
             envelope.timestamp_ms.map(|millis| Datum::Timestamp(i128::from(millis) * 1_000_000)),
             envelope.key.map(|key| Datum::Bytes(key.into())),
             (!envelope.headers.is_empty())
-                .then(|| Datum::List(envelope.headers.iter().map(header).collect())),
+                .then(|| Datum::List(envelope.headers.iter().filter(is_kept).map(header).collect())),
             change.map(|change| Datum::Long(change.position().time_ms)),
             change.map(|change| Datum::Long(change.position().lsn)),
         ];
@@ -348,6 +360,17 @@ impl Rows {
         let batch = RecordBatch::try_new(arrow, array.as_struct().columns().to_vec())?;
         Ok(Sealed { schema: Arc::new(schema), batch, memo, misfits: self.growth.misfits, migration: None })
     }
+}
+
+fn refusal(path: &str) -> Unfit {
+    Unfit::Bad(format!(
+        "the column `{path}` cannot hold the value, and cannot change: its type is fixed, it partitions the table, or \
+         the table is too large for a rewrite. Set {}={path}:string. For null in the cell and the value in `{REST}`, \
+         add {} to {}",
+        TYPES.name,
+        misfits::MISMATCH.cause,
+        common::ACCEPTED_CHANGES.name
+    ))
 }
 
 fn header<'a>(&(name, value): &(&'a str, Option<&'a [u8]>)) -> Datum<'a> {

@@ -1,7 +1,8 @@
 //! What the user has set for the columns of a table.
 
+use super::misfits::MISMATCH;
 use klamm_connect_columns::Primitive;
-use klamm_connect_core::{Key, Problem, Settings, Type, evolution::REVIEWED};
+use klamm_connect_core::{Key, Problem, Settings, Type, common, evolution::REVIEWED};
 use std::collections::BTreeMap;
 
 pub const TYPES: Key = Key::optional(
@@ -48,6 +49,8 @@ pub struct ColumnRules {
     pub renames: BTreeMap<String, String>,
     pub is_lowercase: bool,
     pub reviewed_ms: i64,
+    /// A value that its column cannot hold gives a null cell, and the column keeps its type.
+    pub accepts_mismatches: bool,
 }
 
 impl ColumnRules {
@@ -55,6 +58,7 @@ impl ColumnRules {
         let mut rules = Self {
             is_lowercase: settings.flag(&LOWERCASE),
             reviewed_ms: settings.number(&REVIEWED),
+            accepts_mismatches: settings.list(&common::ACCEPTED_CHANGES).contains(&MISMATCH.cause),
             ..Self::default()
         };
 

@@ -253,7 +253,6 @@ impl Rows {
             self.declared.clear();
         }
 
-        self.growth.inherited = transition.history.inherited_columns().cloned().collect();
         let mut found = transition.history.findings().iter().skip(before.findings().len());
         let is_swapped = found.any(|finding| finding.difference == Difference::Swapped);
         self.history = Some(transition.history);

@@ -9,7 +9,7 @@ use crate::{
     keys::Digest,
     rows::{Content, Typed, is_whole_event},
     scan::Scan,
-    values::{parse_json, restore_micros},
+    values::parse_json,
 };
 use klamm_connect_api::{
     Copies, CopyTable, Depth, Error, Lookup, Page, Result, RowId, SinkRecord, StoredRow, async_trait,
@@ -74,10 +74,7 @@ impl TableTask {
 
     async fn decode<'a>(&mut self, record: &'a Record) -> Result<Decoded<'a>> {
         let headers = envelope_of(record).headers;
-        let mut value = self.values.decode(&record.topic, Part::Value, &record.value, &headers).await?;
-        if let Some(row) = &mut value {
-            restore_micros(&mut row.value, &headers);
-        }
+        let value = self.values.decode_value(record, &headers).await?;
 
         let mut key = None;
         if self.writer()?.changes.is_some() {

@@ -1,6 +1,6 @@
 use crate::{
     partitions,
-    rows::{Content, Dialect, Envelope, Rows, first_schema},
+    rows::{Content, Dialect, Envelope, Need, Rows, Unfit, first_schema},
 };
 use serde_json::{Value, json};
 
@@ -38,7 +38,7 @@ fn columns_follow_the_records() {
 
 #[test]
 fn the_rest_has_what_fits_no_column() {
-    check(r#"{"a":1}"#, r#"{"new":1,"a":"two"}"#, json!({"new": 1}), r#"{"a":"two"}"#);
+    check(r#"{"a":"x"}"#, r#"{"a":[1]}"#, json!({"a": "[1]"}), r#"{"a":[1]}"#);
     check(r#"{"a":"x"}"#, r#"{"a":1.10}"#, json!({"a": "1.10"}), r#"{"a":1.10}"#);
     check(
         r#"{"a":0.5}"#,
@@ -46,7 +46,7 @@ fn the_rest_has_what_fits_no_column() {
         json!({"a": 0.1}),
         r#"{"a":0.10000000000000000001}"#,
     );
-    check(r#"{"l":["x"]}"#, r#"{"l":["y",{}]}"#, json!({"l": ["y", null]}), r#"{"l":[null,{}]}"#);
+    check(r#"{"l":["x"]}"#, r#"{"l":["y",{}]}"#, json!({"l": ["y", "{}"]}), r#"{"l":[null,{}]}"#);
     check("{}", r#"{"a":[],"$c":{}}"#, json!({}), r#"{"a":[],"$$c":{}}"#);
     check("{}", "[1]", json!({}), r#"{"$value":[1]}"#);
 }
@@ -84,12 +84,13 @@ fn a_column_of_uuids_takes_their_text() {
     let schema = Schema::builder().with_fields([field.into()]).build().unwrap();
 
     let mut rows = Rows::new(&schema, 1, Dialect::Iceberg, true).unwrap();
-    for value in [r#"{"id":"00000000-0000-0000-0000-000000000107"}"#, r#"{"id":"none"}"#] {
-        rows.push(&Envelope::default(), Content::Json(value.as_bytes())).unwrap();
-    }
+    let mut push = |value: &str| rows.push(&Envelope::default(), Content::Json(value.as_bytes()));
+    assert_eq!(push(r#"{"id":"00000000-0000-0000-0000-000000000107"}"#), Ok(()));
+    assert_eq!(push(r#"{"id":"none"}"#), Err(Unfit::Needs(Need::Commit)));
+
     let batch = rows.seal().unwrap().batch;
     let ids = arrow_array::cast::AsArray::as_fixed_size_binary(&batch["id"]);
-    assert_eq!(ids.iter().collect::<Vec<_>>(), [Some(&263_u128.to_be_bytes()[..]), None]);
+    assert_eq!(ids.iter().collect::<Vec<_>>(), [Some(&263_u128.to_be_bytes()[..])]);
 }
 
 #[test]

@@ -35,7 +35,7 @@ async fn a_fraction_rounds_no_large_number_of_other_rows() {
         let schema = &writer.table.state().schema;
         let types = ["id", "list.element.at.element", "small", "list.element.id"]
             .map(|name| schema.field_by_name(name).unwrap().field_type.to_string());
-        assert_eq!(types, ["long", "long", "double", "double"], "{format}");
+        assert_eq!(types, ["string", "string", "double", "double"], "{format}");
     }
 }
 

@@ -76,8 +76,11 @@ async fn open(config: &Arc<Config>) -> Result<Writer> {
 
 async fn push(writer: &mut Writer, envelope: &Envelope<'_>, raw: Option<&[u8]>) -> Result<()> {
     while let Some(need) = writer.push(envelope, Ok(raw.map_or(Content::Tombstone, Content::Json)), raw)? {
-        assert_eq!(need, Need::LargeColumns);
-        writer.find_large_columns().await?;
+        match need {
+            Need::LargeColumns => writer.find_large_columns().await?,
+            Need::Commit => writer.commit().await?,
+            _ => panic!("unexpected {need:?}"),
+        }
     }
     Ok(())
 }

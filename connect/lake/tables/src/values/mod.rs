@@ -1,20 +1,23 @@
 //! Finds out what the key or value of a record is, and reads it with the types of its schema.
 
 pub mod avro;
+mod exact;
 mod json;
 mod key;
 mod legacy;
-mod micros;
 mod protobuf;
 
-pub use micros::restore_micros;
-
 use crate::{config::REGISTRY, rows::Typed};
+use exact::ExactValues;
 use klamm_connect_api::Result;
 use klamm_connect_columns::{Datum, Shape, Slot, json::parse};
-use klamm_connect_converters::Registered;
+use klamm_connect_converters::{
+    Registered,
+    json::{TypesHeader, VALUE_TYPES_HEADER},
+};
 use klamm_connect_core::{
-    Data, DataError, Kind, Problem, Schema, SchemaRef, Settings, Value, evolution::Generation,
+    Data, DataError, Kind, Problem, Record, Schema, SchemaRef, Settings, Value, carried::VALUES_HEADER,
+    evolution::Generation,
 };
 use klamm_registry_client::{Decoder, Definition, Unreadable};
 use klamm_registry_formats::{
@@ -37,6 +40,8 @@ pub struct Values {
     envelopes: Vec<(String, Shape)>,
     /// The last schema that came from a converter or a transformation.
     converted: Option<(SchemaRef, Shape)>,
+    types: TypesHeader,
+    exact: ExactValues,
     /// By schema id. `None` stands for a key without fields.
     keys: HashMap<i32, Option<key::KeyReader>>,
 }
@@ -57,8 +62,31 @@ impl Values {
             schemas: Decoder::default(),
             envelopes: Vec::new(),
             converted: None,
+            types: TypesHeader::default(),
+            exact: ExactValues::default(),
             keys: HashMap::new(),
         })
+    }
+
+    /// Like [`Values::decode`], with the types and the values that a source has put into headers.
+    pub async fn decode_value<'a>(
+        &mut self,
+        record: &'a Record,
+        headers: &[(&str, Option<&[u8]>)],
+    ) -> Result<Option<Typed<'a>>> {
+        let header = |name: &str| headers.iter().rfind(|header| header.0 == name)?.1;
+        let schema = header(VALUE_TYPES_HEADER).and_then(|text| self.types.schema(text));
+
+        let mut row = match (&record.value.value, schema) {
+            (Value::Bytes(bytes), Some(schema)) => Some(typed(self.shape_of(&schema), parse_json(bytes)?)),
+            _ => self.decode(&record.topic, Part::Value, &record.value, headers).await?,
+        };
+        if let (None, Value::Bytes(bytes), Some(_)) = (&row, &record.value.value, header(VALUES_HEADER)) {
+            row = Some(typed(&Shape::Any, parse_json(bytes)?));
+        }
+
+        row.iter_mut().for_each(|row| self.exact.restore(row, headers));
+        Ok(row)
     }
 
     /// Returns `None` for null, and for bytes or text without a schema.
@@ -115,9 +143,12 @@ impl Values {
     fn read_converted<'a>(&mut self, data: &'a Data) -> Typed<'a> {
         let value = Datum::of(&data.value);
         let Some(schema) = &data.schema else { return typed(&Shape::Any, value) };
+        typed(self.shape_of(schema), value)
+    }
 
+    fn shape_of(&mut self, schema: &SchemaRef) -> &Shape {
         self.converted.take_if(|(known, _)| !Arc::ptr_eq(known, schema));
-        typed(&self.converted.get_or_insert_with(|| (schema.clone(), Shape::of(schema))).1, value)
+        &self.converted.get_or_insert_with(|| (schema.clone(), Shape::of(schema))).1
     }
 
     fn read_envelope<'a>(&mut self, bytes: &'a [u8]) -> Option<Typed<'a>> {

@@ -41,7 +41,7 @@ impl Writer {
         if depth == Depth::Values && self.table.keys.want_aliases(form) {
             self.follow_keys().await?;
         }
-        self.find_stored(&self.other_keys(&change.key_fields(), form)?)
+        self.find_stored(&self.other_keys(change, form)?)
     }
 
     /// For a table that equals its source. Returns true if that needs a commit.

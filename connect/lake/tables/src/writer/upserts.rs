@@ -250,7 +250,7 @@ impl Writer {
             found.is_outdated |= self.last_version(spelled)?.is_some_and(|last| !is_later(event, last));
         }
 
-        for key in self.other_keys(&key, form)? {
+        for key in self.other_keys(change, form)? {
             if self.last_version(key)?.is_some_and(|last| is_later(event, last)) {
                 found.former.push((key, self.stored(key)?));
             }
@@ -259,7 +259,8 @@ impl Writer {
     }
 
     /// Returns the keys of other forms under which the table may have the same row.
-    pub(super) fn other_keys(&self, key: &Datum<'_>, form: usize) -> Result<Vec<Digest>> {
+    pub(super) fn other_keys(&self, change: &Change<'_>, form: usize) -> Result<Vec<Digest>> {
+        let key = &*change.key_fields();
         let forms = &self.table.keys.forms;
         let fields = forms.all[form].set();
 
@@ -267,7 +268,14 @@ impl Writer {
         let spelled = similar.filter_map(|(_, other)| forms.spell(other, &[key]));
         let mut keys: Vec<_> = spelled.map(|text| digest(&[text.as_bytes()])).collect();
 
-        if let Some(alias) = alias(fields, |field| forms.value(key, field).map(Datum::to_string)) {
+        // A key of plain JSON has a number or base64 where its row, and so the column, has a date or a decimal.
+        let meant = |field: &str| {
+            let in_row = change.row().and_then(|row| forms.value(&row.value, field));
+            let typed = in_row.filter(|value| matches!(value, Datum::Logical { .. } | Datum::Decimal(_)));
+            typed.or(forms.value(key, field)).map(Datum::to_string)
+        };
+        let own = alias(fields, |field| forms.value(key, field).map(Datum::to_string));
+        for alias in own.into_iter().chain(alias(fields, meant).filter(|other| Some(*other) != own)) {
             keys.extend(self.table.keys.aliased(alias, self.table.state())?);
         }
         Ok(keys)

@@ -85,7 +85,7 @@ pub fn copies(task: &mut Box<dyn SinkTask>) -> Result<&mut dyn Copies> {
 }
 
 pub fn pipeline_of(run: &Run, Resolved { plugin, settings, .. }: &Resolved) -> Result<Pipeline> {
-    Ok(Pipeline::new(&run.worker.settings.values, settings, plugin.about().takes_bytes)?)
+    Ok(Pipeline::new(&run.worker.settings.values, settings, plugin.about().takes_bytes)?.serving(&**plugin))
 }
 
 pub async fn committed(run: &Run, resolved: &Resolved) -> Result<Offsets> {
