@@ -78,6 +78,36 @@ def test_a_source_stops_for_the_note_of_its_topic_or_for_its_setting(tmp_path, c
         wait(lambda name=name: cluster.count(name) == 1)
 
 
+def test_the_end_of_the_legacy_mapping_keeps_optional_fields_and_repeats_no_row(tmp_path, cluster, mysql):
+    prepare(cluster, mysql, "+00:00")
+    topics = {f"{kind}.storage.topic": kind for kind in ("config", "offset", "status")}
+    worker = Worker(tmp_path, cluster, settings=topics | {"group.id": "workers"}).start()
+    config = connector(mysql, "table") | {"klamm.reread.on.alter": True}
+    worker.call("PUT", "/connectors/table/config", config)
+    wait(lambda: cluster.count("table") == 1)
+    assert worker.stop() == 0
+
+    # That mapping had other types, and more optional fields.
+    *_, stored = (one for one in cluster.consume("offset") if b"is_required" in (one.value() or b""))
+    note = json.loads(stored.value())
+    known = json.loads(note["columns"])
+    first, _, seen = known["description"]["columns"]
+    seen["kind"] = first["kind"]
+    required = json.loads(note["is_required"]) | {"id": False}
+    note |= {"mapping": "legacy", "columns": json.dumps(known), "is_required": json.dumps(required)}
+    cluster.produce("offset", [{"key": stored.key(), "value": json.dumps(note), "partition": stored.partition()}])
+
+    wait_for_step(worker.start(), "table")
+    insert(mysql, LATER[:1])
+    worker.call("PUT", "/connectors/table/config", config | JAVA)
+    wait(lambda: 2 in map(row_id, cluster.consume("table")))
+    assert worker.stop() == 0
+
+    records = sorted(cluster.consume("table"), key=row_id)
+    assert [row_id(record) for record in records] == [1, 2]
+    assert json.loads(records[1].value())["schema"]["fields"][0]["optional"]
+
+
 def test_a_sink_stops_for_its_commit_and_then_goes_on_behind_it(tmp_path, cluster, mysql):
     mysql.query("drop table if exists flags")
     mysql.query("create table flags (c0 text)")

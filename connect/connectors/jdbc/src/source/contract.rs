@@ -33,6 +33,8 @@ pub struct Contract {
     columns: Option<Columns>,
     known: Option<KnownColumns>,
     writer: String,
+    /// The known columns have the types of the legacy mapping, so another type shows no schema change.
+    is_legacy: bool,
     /// Earlier records have a `TIMESTAMP` as the server's clock showed it.
     has_shifted_times: bool,
 }
@@ -74,9 +76,10 @@ impl Contract {
             topic_key,
             table_key,
             history,
-            columns: note.as_ref().filter(|_| !is_legacy).and_then(read_columns),
+            columns: note.as_ref().and_then(read_columns),
             known: note.as_ref().and_then(|note| KnownColumns::read(&writer, note, now_ms().unsigned_abs())),
             writer,
+            is_legacy,
             has_shifted_times: offset.is_some()
                 && note.as_ref().and_then(|note| note.get(HAS_INSTANTS)) != Some(&json!(true)),
         })
@@ -100,7 +103,7 @@ impl Contract {
         let rereads = settings.flag(&keys::REREAD);
         let old =
             self.known.clone().unwrap_or_else(|| KnownColumns::first(&self.writer, &scan.columns, now_ms));
-        let mut new = old.next(&scan.columns, oid, rereads, now_ms);
+        let mut new = old.next(&scan.columns, oid, rereads && !self.is_legacy, now_ms);
 
         for (index, column) in new.description.columns.iter_mut().enumerate() {
             // No row has been read.
@@ -113,6 +116,7 @@ impl Contract {
         // Copies follow a rename with the next record, which an idle table lacks.
         let mut changes = old.description.compare(&new.description);
         changes.retain(|(_, change)| rereads || !matches!(change, ColumnChange::Renamed { .. }));
+        changes.retain(|(_, change)| !self.is_legacy || *change != ColumnChange::Converted);
         Ok((new, changes.into_iter().map(|(name, _)| name).collect()))
     }
 
@@ -167,6 +171,7 @@ impl Contract {
         self.columns = Some(columns);
         self.known = Some(known);
         self.has_shifted_times = false;
+        self.is_legacy = false;
         Ok(())
     }
 
