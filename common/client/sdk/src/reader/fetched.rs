@@ -25,8 +25,6 @@ pub struct Fetched {
     pub lost: Option<Range<Offset>>,
     /// The leader epochs of the batches, also of those that are left out, each with its first offset.
     pub epochs: Vec<(Offset, LeaderEpoch)>,
-    /// The control batches, which end transactions.
-    pub markers: Vec<Batch>,
     from: Offset,
     batches: Vec<Batch>,
 }
@@ -62,7 +60,6 @@ impl Fetched {
             // A producer has one open transaction, so its next marker ends the one that has begun.
             if header.attributes.is_control() {
                 aborting.remove(&header.producer_id.0);
-                fetched.markers.push(batch);
             } else if !(header.attributes.is_transactional() && aborting.contains(&header.producer_id.0)) {
                 fetched.batches.push(batch);
             }
@@ -82,7 +79,6 @@ impl Fetched {
             bytes: 0,
             lost: None,
             epochs: Vec::new(),
-            markers: Vec::new(),
             from: at,
             batches: Vec::new(),
         }

@@ -138,7 +138,7 @@ pub(super) const RULES: &[Rule] = &[
         title: "A connector needs attention",
         effect: "It keeps running, but its destination can differ from its source.",
         reports: "A task of the native worker with a [notice](../guides/native-worker.md#changed-values-and-notices), \
-                  such as one that has copied records of an aborted transaction.",
+                  such as a sink whose topic has lost records that it had read.",
         cause: Some(Component::Connectors.rank(167)),
         alerts: &[Alert {
             name: "ConnectorNeedsAttention",
