@@ -134,6 +134,17 @@ impl Config {
             .any(|column| matches!(self.column_rules.key_rank(&format!("{table}.{column}")), Ok(Some(_))))
     }
 
+    /// True if an entry of `table.include.list` is the name of this table, and not a wider pattern.
+    #[must_use]
+    pub fn names_table(&self, table: &TableName) -> bool {
+        let name = table.to_string().to_lowercase();
+        let plain = |entry: &String| entry.replace("[.]", ".").replace(['\\', '^', '$'], "").to_lowercase();
+
+        crate::entries(self.settings.text(&crate::settings::TABLE_LISTS[0]))
+            .iter()
+            .any(|entry| plain(entry) == name)
+    }
+
     pub(crate) fn partition(&self) -> Arc<Position> {
         Arc::new(Position::from_iter([("server".to_owned(), self.prefix.as_str().into())]))
     }
