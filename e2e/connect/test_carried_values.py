@@ -197,6 +197,25 @@ def test_a_column_of_the_user_rejects_the_record_unless_it_is_accepted(tmp_path,
     eventually("the row arrives", lambda: other.query("select * from accepting") == [(1, None)])
 
 
+def test_polled_infinity_is_no_date(postgres):
+    postgres.run("create table items (id int primary key, day date, at timestamp)")
+    postgres.run("insert into items values (1, 'infinity', '-infinity')")
+    postgres.poll()
+    postgres.start(NO_SCHEMAS, postgres.copy(), postgres.lake())
+
+    postgres.wait_for_copy("id, day::text, at::text")
+    postgres.wait_for_lake("day, at", [("infinity", "-infinity")])
+
+
+@pytest.mark.parametrize(("kind", "value", "own"), [("numeric", "Infinity", "numeric(8,2)"), ("path", "(1,2)", "int")])
+def test_a_log_is_no_consent_to_drop_the_row_of_a_carried_value(postgres, kind, value, own):
+    postgres.run(f"create table items (id int primary key, c {kind})", f"insert into items values (1, '{value}')")
+    postgres.run(f"create table copy (id int primary key, c {own})")
+    postgres.start(NO_SCHEMAS, postgres.copy() | {"errors.tolerance": "all", "errors.log.enable": True})
+
+    eventually("the sink stops", lambda: "only with a dead-letter topic" in failure(postgres.worker, "copy"))
+
+
 def test_a_hidden_column_stays_hidden(postgres):
     names = ["excluded", "masked", "dropped", "blanked", "at_sink", "renamed"]
     values = ", ".join(f"'((0,0),({number}77,1))'" for number in range(1, 7))

@@ -5,7 +5,7 @@ use crate::database::{Column, Dialect, Failure, SqlType};
 use klamm_connect_api::SinkRecord;
 use klamm_connect_core::{
     DataError, Kind, Value,
-    carried::{Carried, Cause},
+    carried::{Carried, Cause, UNKNOWN_TYPE},
     evolution::{ColumnType, History},
     java,
 };
@@ -18,6 +18,14 @@ pub const ALLOW_ZERO_DATES: &str = "SET sql_mode = TRIM(BOTH ',' FROM REPLACE(RE
 fn find(part: &Part, record: &SinkRecord) -> Option<Carried> {
     let is_value = |one: &Carried| one.cause.is_wrong_value() || one.cause == Cause::Spelling;
     Carried::of(&record.record).into_iter().find(|one| is_value(one) && part.is_at(one))
+}
+
+/// True if the row has a value that Java would not write, so that the database may have refused only that.
+pub fn has_values(SinkRecord { record, .. }: &SinkRecord) -> bool {
+    let mut fields = record.value.schema.iter().flat_map(|schema| schema.fields());
+
+    fields.any(|field| field.schema == *UNKNOWN_TYPE)
+        || Carried::of(record).iter().any(|one| one.cause.is_wrong_value())
 }
 
 /// True if the column has the right kind for the value. The database still checks its length and its constraints.

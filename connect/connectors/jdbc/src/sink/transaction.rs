@@ -5,7 +5,7 @@
 //! which does not tell the row. Only if that fails too, a third attempt checks them after each statement.
 
 use super::{
-    keys, moves,
+    carried, keys, moves,
     plan::Plan,
     statement::{Action, GUARD_ERROR, Row, Target},
 };
@@ -195,6 +195,9 @@ impl<'a> Rejects<'a> {
     }
 
     pub fn add(&mut self, index: usize, why: String) -> Result<(), Failure> {
+        if carried::has_values(&self.records[index]) {
+            return self.add_change(index, why);
+        }
         self.add_if(self.is_reported, "a dead-letter topic or errors.log.enable=true", index, why)
     }
 

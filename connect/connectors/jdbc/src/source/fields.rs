@@ -227,6 +227,9 @@ impl Decoder {
             _ if has_day && self.dialect == Dialect::MySql && days().is_none() => {
                 return (!self.has_chosen_zero_dates).then(|| (Cause::ZeroDate, text()));
             }
+            Some((Value::Date(_) | Value::Timestamp(_), _)) if bytes.ends_with(b"infinity") => {
+                Cause::Overflow
+            }
             Some((value @ (Value::Date(_) | Value::Timestamp(_)), rest)) if has_day => {
                 return Some((Cause::JulianDate, self.in_gregorian(value, *rest, bytes)?));
             }
