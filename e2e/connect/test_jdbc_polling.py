@@ -140,15 +140,17 @@ def test_times_of_the_application_and_of_whole_seconds(tmp_path, cluster, databa
 
     assert worker.stop() == 0
     write(30, 1)
-    database.query("update keyed set n = 3 where n = 2")
+    for table in ("keyed", "keyless"):
+        database.query(f"update {table} set n = 3, at = at where n = 2")  # its time stays, so it is not sent again
     worker.start()
-    expect(cluster, ["t-keyed"], [1, 1, 2, 3])
+    expect(cluster, ["t-keyed"], [1, 1, 2])
     expect(cluster, ["t-keyless"], [1, 1, 2])
     # No column tells the two rows of this time apart, so it sends both.
     expect(cluster, ["q"], [1, 1, 1, 2])
 
     write(40, 4)
     expect(cluster, ["q"], [1, 1, 1, 2, 4])
+    expect(cluster, ["t-keyed", "t-keyless"], [1, 1, 2, 4])
 
 
 @pytest.mark.parametrize("mode", ["incrementing", pytest.param("timestamp+incrementing", marks=pytest.mark.long)])

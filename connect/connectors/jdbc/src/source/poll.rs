@@ -269,27 +269,20 @@ impl Poll<'_> {
         let statement = scan.rows_between(overlap.floor.cursor(), overlap.cursor, reading.least_shown, true);
         let mut rows = connection.stream(statement);
         let mut keys = RowKeys::default();
-        let (mut unknown, mut additional) = (None, None);
-        let widen = |range: &mut Option<(Place, Place)>, place| range.get_or_insert((place, place)).1 = place;
+        let mut late: Option<(Place, Place)> = None;
 
-        // A query can have a column such as now(), which changes the print of each row. Then only their number counts.
-        let mut are_prints_stable = ids::is_table(scan);
+        // Only the number of a place's rows counts. An update that leaves the time alone changes a print, but such a
+        // row has been sent, and a sink that inserts must not get it again.
         while let Some(row) = rows.next().await? {
-            let key @ (place, _) = keys.next(scan.place(&row)?, scan.print(&row)?);
-            if overlap.is_below(place) || keys.is_exhausted() {
-                continue;
-            }
-
-            if overlap.has_sent(key) {
-                are_prints_stable = true;
-            } else if !overlap.is_saturated(place) {
-                widen(&mut unknown, place);
-                if !overlap.has_sent_as_many(place, keys.count) {
-                    widen(&mut additional, place);
-                }
+            let (place, _) = keys.next(scan.place(&row)?, scan.print(&row)?);
+            if !keys.is_exhausted()
+                && !overlap.is_saturated(place)
+                && !overlap.has_sent_as_many(place, keys.count)
+            {
+                late.get_or_insert((place, place)).1 = place;
             }
         }
-        Ok(if are_prints_stable { unknown } else { additional })
+        Ok(late)
     }
 
     /// Leaves the last batch in `reading`. Returns something if the poll ends within the statement.

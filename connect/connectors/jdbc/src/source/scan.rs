@@ -9,7 +9,7 @@ use super::{
     tables::Input,
 };
 use crate::{
-    database::{Address, Column, Dialect, Failure, Row, SqlType},
+    database::{Address, Column, Failure, Row, SqlType},
     mapping::{JAVA, MARK},
     time::{self, Zone},
 };
@@ -182,15 +182,9 @@ impl Scan {
         Ok(Place::of(self.mode, self.cursor(row)?))
     }
 
-    /// True if only their values tell two rows of one place apart: there is no id, or a row can change twice within
-    /// the precision of its time.
+    /// True if only their values tell two rows of one place apart.
     pub fn has_prints(&self) -> bool {
-        let is_coarse = |index: &usize| {
-            self.columns[*index]
-                .time_places
-                .map_or(self.decoder.dialect == Dialect::MySql, |places| places < 3)
-        };
-        self.mode.has_time() && (self.id.is_none() || self.times.iter().any(is_coarse))
+        self.mode.has_time() && self.id.is_none()
     }
 
     /// A hash of the values. A new column without a value does not change it.
