@@ -3,7 +3,7 @@
 import json
 
 import pytest
-from cdc.connectors import NO_SCHEMAS, connector, failure, qualified
+from cdc.connectors import JSON, NO_SCHEMAS, connector, failure, qualified
 from cdc.databases import KINDS, start_database
 from harness import Worker, eventually, klamm
 from jdbc.common import SINK, SOURCE, login
@@ -195,6 +195,32 @@ def test_a_column_of_the_user_rejects_the_record_unless_it_is_accepted(tmp_path,
         assert "add zero-date to" in eventually(f"{name} stops", lambda name=name: failure(mysql.worker, name))
         assert other.query(f"select * from {name}") == []
     eventually("the row arrives", lambda: other.query("select * from accepting") == [(1, None)])
+
+
+def test_a_column_of_numbers_keeps_them_behind_an_smt(postgres):
+    postgres.run("create table items (id int primary key, day date, at timestamp(3), secret text)")
+    postgres.cluster.create_topic("items")
+    postgres.cluster.produce("items", [json.dumps({"id": 1, "day": 1, "at": 1000, "secret": "a"})])
+    postgres.poll()
+    lake = postgres.lake() | {"value.converter": JSON, "value.converter.schemas.enable": False, "transforms": "t"}
+    lake |= {"transforms.t.type": f"{TRANSFORMS}ReplaceField$Value", "transforms.t.exclude": "secret"}
+    postgres.source["poll.interval.ms"] = 200
+    postgres.start(NO_SCHEMAS, lake)
+    postgres.wait_for_lake("id, day, at", [(1, 1, 1000)])
+
+    postgres.run("insert into items values (2, '1970-01-03', '1970-01-01 00:00:02', 'b')")
+    postgres.wait_for_lake("id, day, at", [(1, 1, 1000), (2, 2, 2000)])
+
+
+def test_a_null_array_in_protobuf_reaches_a_table(postgres):
+    postgres.run("create table items (id int primary key, tags text[])")
+    postgres.run("insert into items values (1, null), (2, '{}'), (3, '{a}')")
+    protobuf = {"value.converter": "ProtobufConverter"}
+    protobuf["value.converter.schema.registry.url"] = postgres.cluster.registry
+    postgres.source |= protobuf
+    postgres.start({}, postgres.lake() | protobuf)
+
+    postgres.wait_for_lake("id, tags", postgres.database.query("select id, tags from items order by id"))
 
 
 def test_polled_infinity_is_no_date(postgres):

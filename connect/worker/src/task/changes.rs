@@ -31,6 +31,11 @@ pub fn undo(headers: &[klamm_records::Header], value: &mut Value) -> Distortions
 
 /// A path into an array does not say which item it means.
 fn set_null(mut value: &mut Value, path: &str) -> Option<()> {
+    // A sink of bytes reads the header itself, or passes the record on as it is.
+    if matches!(value, Value::Bytes(_)) {
+        return Some(());
+    }
+
     for name in path.split('.') {
         let Value::Struct(fields) = value else { return None };
         let at = fields.schema.position(name)?;

@@ -20,6 +20,7 @@ impl ExactValues {
     /// A column that cannot hold such a value becomes a string.
     pub fn restore(&mut self, row: &mut Typed<'_>, headers: &[(&str, Option<&[u8]>)]) {
         restore_micros(&mut row.value, headers);
+        restore_nulls(&mut row.value, headers);
 
         let header = headers.iter().rfind(|header| header.0 == VALUES_HEADER);
         let Some(text) = header.and_then(|header| str::from_utf8(header.1?).ok()) else { return };
@@ -77,6 +78,19 @@ fn datum(carried: &Carried) -> Option<Datum<'static>> {
         (Cause::Overflow, Some(text)) if java::parse_decimal(&text).is_some() => Datum::Number(text.into()),
         (_, Some(text)) => Datum::Text(text.into()),
     })
+}
+
+/// Protobuf has an empty array or map in place of null.
+fn restore_nulls(row: &mut Datum<'_>, headers: &[(&str, Option<&[u8]>)]) {
+    let changes = headers.iter().filter(|header| header.0 == "__klamm.changed");
+
+    for path in changes.filter_map(|header| str::from_utf8(header.1?).ok()?.strip_prefix("null-as-zero ")) {
+        let mut parents: Vec<String> = path.split('.').map(str::to_owned).collect();
+        let name = parents.pop().unwrap_or_default();
+        if let Some(members) = members_at(row, &parents) {
+            members.iter_mut().filter(|member| member.0 == name).for_each(|member| member.1 = Datum::Null);
+        }
+    }
 }
 
 fn restore_micros(row: &mut Datum<'_>, headers: &[(&str, Option<&[u8]>)]) {

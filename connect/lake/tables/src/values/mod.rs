@@ -53,6 +53,21 @@ struct Prepared {
     shapes: HashMap<String, Shape>,
 }
 
+/// Plain JSON has its times as numbers. A column that was made for those must keep getting them behind an SMT.
+fn keep_numbers(value: &mut Datum<'_>) {
+    let number = match value {
+        Datum::Object(members) => return members.iter_mut().for_each(|member| keep_numbers(&mut member.1)),
+        Datum::Date(days) => Some(*days),
+        Datum::Time(nanos) | Datum::Timestamp(nanos) => i64::try_from(*nanos / 1_000_000).ok(),
+        _ => None,
+    };
+
+    if let Some(number) = number {
+        *value =
+            Datum::Logical { meant: Box::new(std::mem::take(value)), plain: Box::new(Datum::Long(number)) };
+    }
+}
+
 impl Values {
     pub fn new(settings: &Settings) -> Result<Self, Vec<Problem>> {
         let has_registry = !settings.text(&REGISTRY).is_empty();
@@ -79,6 +94,11 @@ impl Values {
 
         let mut row = match (&record.value.value, schema) {
             (Value::Bytes(bytes), Some(schema)) => Some(typed(self.shape_of(&schema), parse_json(bytes)?)),
+            (Value::Struct(_), Some(_)) => {
+                let mut row = self.read_converted(&record.value);
+                keep_numbers(&mut row.value);
+                Some(row)
+            }
             _ => self.decode(&record.topic, Part::Value, &record.value, headers).await?,
         };
         if let (None, Value::Bytes(bytes), Some(_)) = (&row, &record.value.value, header(VALUES_HEADER)) {
