@@ -1,4 +1,7 @@
-"""Random migrations, lost positions and kills inside resyncs. Each copy becomes equal again without a manual step."""
+"""Random migrations, lost positions and kills inside resyncs. Each copy becomes equal again.
+
+That takes no manual step with the settings in `AUTOMATIC`, and `klamm connect resync` without them.
+"""
 
 import random
 
@@ -8,9 +11,9 @@ from cdc.connectors import wait_until_healthy
 from cdc.databases import KINDS, start_database
 from cdc.relay import Relay
 from harness import Worker, eventually, klamm
-from replication.driver import SEED, STEPS, create_replicas
+from replication.driver import SEED, STEPS, Replication, create_replicas
 from replication.migrations import Migrations
-from replication.sources import Movable
+from replication.sources import Movable, ShortestCdc, ShortestPolling
 from test_jdbc import rows
 
 AUTOMATIC = {"klamm.reread.on.alter": True, "klamm.reread.on.cascade": True, "snapshot.mode": "when_needed"}
@@ -83,6 +86,19 @@ class Pipeline:
         self.check()
 
 
+def migrate(workloads, events):
+    """Calls each event after a random step."""
+    schedule = dict(zip(random.Random(SEED).sample(range(STEPS), len(events)), events, strict=True))
+    for step in range(STEPS):
+        for workload in workloads:
+            workload.step()
+            print(*workload.statements, sep=";\n")
+            workload.statements.clear()
+        if step in schedule:
+            print("--", schedule[step].__name__)
+            schedule[step]()
+
+
 @pytest.mark.long
 @pytest.mark.parametrize("kind", KINDS)
 def test_copies_always_end_equal(tmp_path, cluster, kind):
@@ -92,17 +108,34 @@ def test_copies_always_end_equal(tmp_path, cluster, kind):
         pipeline.check()
 
         events = [pipeline.lose_position, pipeline.kill_inside_resync, *[pipeline.source.crash, pipeline.check] * 2]
-        schedule = dict(zip(random.Random(SEED).sample(range(STEPS), len(events)), events, strict=True))
-        for step in range(STEPS):
-            for workload in pipeline.migrations:
-                workload.step()
-                print(*workload.statements, sep=";\n")
-                workload.statements.clear()
-            if step in schedule:
-                print("--", schedule[step].__name__)
-                schedule[step]()
+        migrate(pipeline.migrations, events)
 
         pipeline.check()
         for workload, replica in pipeline.replicas:
             klamm("connect", "verify", replica.name, "--url", pipeline.worker.url)
             assert replica.differences(workload.rows()) == {}, replica.name
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("server", ["postgres", "mysql"])
+@pytest.mark.parametrize("kind", [ShortestCdc, ShortestPolling])
+def test_a_resync_suffices_with_the_shortest_configuration(tmp_path, cluster, kind, server):
+    database = start_database(tmp_path / "database", server)
+    source = kind(tmp_path, cluster, database)
+    migrations = [Migrations(source, SEED, 1), Migrations(source, SEED + 1, 3)]
+    pipeline = Replication(tmp_path, source, database, migrations, tables=[])
+
+    def repair():
+        pipeline.resync(migrations)
+        pipeline.wait_until_equal()
+
+        # Later changes need no command.
+        for workload in migrations:
+            workload.insert()
+            workload.update()
+        pipeline.wait_until_equal()
+
+    pipeline.start()
+    pipeline.wait_until_equal()
+    migrate(migrations, [source.crash, repair] * 2)
+    repair()

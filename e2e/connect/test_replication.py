@@ -8,7 +8,7 @@ from cdc.databases import start_database
 from harness import eventually
 from replication.driver import Replication
 from replication.replicas import DatabaseCopy
-from replication.sources import Debezium, Movable, Polling
+from replication.sources import Debezium, Movable, Polling, ShortestCdc, ShortestPolling
 from sink_helpers import losses, trace
 
 SOURCES = [Polling, Debezium]
@@ -25,6 +25,27 @@ def test_copies_end_equal_or_name_the_difference(tmp_path, cluster, kind, server
     pipeline.start()
     pipeline.run([source.crash, source.rewind, pipeline.crash_sinks, pipeline.crash_sinks, pipeline.rewind_sinks])
     verify(pipeline)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("server", ["postgres", "mysql"])
+@pytest.mark.parametrize("kind", [ShortestCdc, ShortestPolling])
+def test_copies_end_equal_with_the_shortest_configuration(tmp_path, cluster, kind, server):
+    database = start_database(tmp_path / "database", server)
+    source = kind(tmp_path, cluster, database)
+    pipeline = Replication(tmp_path, source, database)
+
+    pipeline.start()
+    pipeline.wait_until_equal()
+    pipeline.run([source.crash, source.crash, pipeline.rewind_sinks])
+
+    # A resync would hide a wrong value that came with a record.
+    for workload, replica in pipeline.replicas:
+        replica.wait_until_equal(source.worker, workload.published_rows(), workload.truncated)
+
+    if stale := [workload for workload in pipeline.workloads if workload.rewritten or workload.truncated]:
+        pipeline.resync(stale)
+    pipeline.wait_until_equal()
 
 
 def verify(pipeline):

@@ -3,7 +3,7 @@
 import json
 import re
 
-from harness import Worker, eventually, program
+from harness import Worker, eventually, klamm, program
 
 CLASSES = {
     "postgres": "io.debezium.connector.postgresql.PostgresConnector",
@@ -13,6 +13,8 @@ CLASSES = {
 JSON = "org.apache.kafka.connect.json.JsonConverter"
 KEEP_NULL = {"value.converter": JSON, "value.converter.replace.null.with.default": False}
 NO_SCHEMAS = {"key.converter.schemas.enable": False, "value.converter.schemas.enable": False}
+# The worker of `klamm up`. Its interval is the default, which the harness shortens.
+KLAMM_UP = NO_SCHEMAS | {"offset.flush.interval.ms": 60_000}
 QUICK_JVM = "-XX:TieredStopAtLevel=1 -XX:+UseSerialGC"
 
 
@@ -20,8 +22,8 @@ def qualified(database, table):
     return f"{'public' if database.kind == 'postgres' else 'test'}.{table}"
 
 
-def connector(database, tables, reader=0):
-    """Connectors of one database need different numbers in `reader`."""
+def shortest_connector(database, tables):
+    """Has only what a native source cannot know."""
     settings = {
         "name": "source",
         "connector.class": CLASSES[database.kind],
@@ -32,9 +34,15 @@ def connector(database, tables, reader=0):
         "database.password": database.password,
         "table.include.list": ",".join(qualified(database, table) for table in tables),
     }
+    return settings | ({"database.dbname": "test"} if database.kind == "postgres" else {})
+
+
+def connector(database, tables, reader=0):
+    """Also runs on Java. Connectors of one database need different numbers in `reader`."""
+    settings = shortest_connector(database, tables)
     if database.kind == "postgres":
         names = {"slot.name": f"slot{reader}", "publication.name": f"publication{reader}"}
-        return settings | names | {"plugin.name": "pgoutput", "database.dbname": "test"}
+        return settings | names | {"plugin.name": "pgoutput"}
 
     return settings | {"database.server.id": 100 + reader, "include.schema.changes": False}
 
@@ -91,6 +99,12 @@ def wait_until_healthy(worker):
         return True
 
     eventually("all connectors are healthy", is_healthy, pause=1)
+
+
+def resync(worker, database, tables, delete_in=()):
+    """Returns when the copies are repaired."""
+    arguments = [qualified(database, table) for table in tables] + [f"--delete-in={sink}" for sink in delete_in]
+    print(klamm("connect", "resync", "source", *arguments, "--execute", "--url", worker.url, timeout=600).stdout)
 
 
 def stored_offsets(worker, name="source"):

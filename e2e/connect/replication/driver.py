@@ -7,6 +7,7 @@ import os
 import random
 from functools import partial
 
+from cdc.connectors import KLAMM_UP, resync
 from harness import Worker, eventually
 from replication.replicas import DatabaseCopy, LakeTable
 from replication.sources import reset_offsets
@@ -23,6 +24,9 @@ def create_replicas(folder, source, target, workloads):
     """Creates the topics, and returns each copy with its workload."""
     replicas = []
     lake = {"table_mode": "changes" if source.reads_log else "upsert", "table_commit_interval_ms": 1000}
+    if source.is_shortest:
+        lake["table_commit_interval_ms"] = None
+
     for workload in workloads:
         topic = source.topic(workload.table)
         source.cluster.create_topic(topic, workload.partitions)
@@ -34,18 +38,35 @@ def create_replicas(folder, source, target, workloads):
 class Replication:
     """The JDBC copies are in the database `target`."""
 
-    def __init__(self, folder, source, target, more_workloads=()):
+    def __init__(self, folder, source, target, more_workloads=(), tables=TABLES):
         self.source = source
         self.cluster = source.cluster
-        self.workloads = [Workload(source.database, source, seed, *table) for seed, table in enumerate(TABLES, SEED)]
+        self.workloads = [Workload(source.database, source, seed, *table) for seed, table in enumerate(tables, SEED)]
         self.workloads += more_workloads
 
         self.replicas = create_replicas(folder, source, target, self.workloads)
-        self.sinks = Worker(folder / "sinks", self.cluster, [replica.connector for _, replica in self.replicas])
+        self.tables = [workload.table for workload in self.workloads]
+        sinks = [replica.connector for _, replica in self.replicas]
+        if source.is_shortest:
+            connectors = [source.connector(self.tables), *sinks]
+            self.sinks = source.worker = Worker(folder / "worker", self.cluster, connectors, KLAMM_UP)
+        else:
+            self.sinks = Worker(folder / "sinks", self.cluster, sinks)
 
     def start(self):
-        self.source.start([workload.table for workload in self.workloads])
+        if not self.source.is_shortest:
+            self.source.start(self.tables)
         self.sinks.start()
+
+    def resync(self, workloads):
+        """A copy needs consent to delete if it applies no deletes, or if its source has skipped a TRUNCATE."""
+        archived = [workload for workload in workloads if workload.truncated or not self.source.reads_log]
+        sinks = [replica.name for workload, replica in self.replicas if workload in archived]
+        resync(self.sinks, self.source.database, [workload.table for workload in workloads], sinks)
+
+    def wait_until_equal(self):
+        for workload, replica in self.replicas:
+            replica.wait_until_equal(self.sinks, workload.rows())
 
     def crash_sinks(self):
         self.sinks.kill()
@@ -56,7 +77,7 @@ class Replication:
             reset_offsets(self.sinks, replica.name)
 
     def run(self, faults):
-        """Calls each fault after a random step. Returns when the sinks have all changes."""
+        """Calls each fault after a random step. The last change of each table is an insert."""
         schedule = dict(zip(random.Random(SEED).sample(range(STEPS), len(faults)), faults, strict=True))
         for step in range(STEPS):
             for workload in self.workloads:
@@ -72,7 +93,8 @@ class Replication:
             self.source.settle(workload)
             print(";\n".join(workload.statements))
 
-        self.wait_for_sinks()
+        if not self.source.is_shortest:  # it would take a minute to commit its offsets
+            self.wait_for_sinks()
 
     def wait_for_sinks(self):
         def has_all(replica, records):

@@ -48,10 +48,13 @@ class Replica:
             if not is_equal(value, copy.get(name))
         }
 
-    def wait_until_equal(self, worker, expected):
+    def wait_until_equal(self, worker, expected, truncated=()):
+        """The copy may still have the rows with the ids in `truncated`."""
+
         def is_reached():
             complaint = self.complaint(worker)
-            differences = self.differences(expected)
+            differences = self.differences(expected, truncated)
+            differences.pop("TRUNCATE", None)
             assert not differences, f"{differences} {complaint}"
             return True
 
@@ -94,7 +97,8 @@ class LakeTable(Replica):
     def __init__(self, folder, topic, format, **settings):
         self.location = folder / format / "tables" / topic
         self.reader = table_readers.READERS[format][-1]
-        super().__init__(table_readers.sink(topic, str(folder / format), format, **settings))
+        connector = table_readers.sink(topic, str(folder / format), format, **settings)
+        super().__init__({name: value for name, value in connector.items() if value is not None})
 
     def read(self):
         try:

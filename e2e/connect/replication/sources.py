@@ -1,9 +1,18 @@
 """The sources of the replication tests."""
 
-from cdc.connectors import KEEP_NULL, connector, file_history, java_worker
+from cdc.connectors import KEEP_NULL, connector, file_history, java_worker, qualified, shortest_connector
 from debezium.source import UNWRAP
 from harness import Worker, eventually
-from test_jdbc import source as jdbc_source
+from test_jdbc import login
+
+KEY_IS_ID = {"transforms": "key", "transforms.key.type": "org.apache.kafka.connect.transforms.ValueToKey"}
+KEY_IS_ID |= {"transforms.key.fields": "id"}
+
+
+def polling_connector(database, tables, settings):
+    own = {"name": "source", "connector.class": "io.confluent.connect.jdbc.JdbcSourceConnector"}
+    own |= {"table.whitelist": ",".join(tables), "topic.prefix": f"db.{qualified(database, '')}"}
+    return own | login(database) | KEY_IS_ID | settings
 
 
 def reset_offsets(worker, name):
@@ -17,6 +26,8 @@ class Source:
 
     # It writes Debezium's events, which have deletions and the defaults of columns.
     reads_log = False
+    # No connector has a setting that only tunes or repairs, and all share a worker like that of `klamm up`.
+    is_shortest = False
     sink_settings = {}
 
     def __init__(self, folder, cluster, database):
@@ -48,11 +59,13 @@ class Source:
 
 
 class Polling(Source):
+    def connector(self, tables):
+        own = {"mode": "incrementing", "incrementing.column.name": "revision"}
+        return polling_connector(self.database, tables, own)
+
     def create_worker(self, tables):
-        own = {"table_whitelist": ",".join(tables), "incrementing_column_name": "revision"}
-        own |= {"transforms": "key", "transforms_key_fields": "id", "klamm_reread_on_alter": True}
-        own["transforms_key_type"] = "org.apache.kafka.connect.transforms.ValueToKey"
-        return Worker(self.folder, self.cluster, [jdbc_source(self.database, topic_prefix=self.topic(""), **own)])
+        own = {"poll.interval.ms": 100, "connection.backoff.ms": 200, "klamm.reread.on.alter": True}
+        return Worker(self.folder, self.cluster, [self.connector(tables) | own])
 
     def settle(self, workload):
         """It would not see a schema that lasts less than a poll."""
@@ -62,19 +75,24 @@ class Polling(Source):
         reset_offsets(self.worker, "source")
 
 
+class ShortestPolling(Polling):
+    is_shortest = True
+
+
 class Debezium(Source):
     reads_log = True
     sink_settings = UNWRAP | {"delete.enabled": True}
 
     def connector(self, tables):
-        own = KEEP_NULL | {"poll.interval.ms": 50, "skipped.operations": "none"}
+        own = {"poll.interval.ms": 50, "skipped.operations": "none"}
         if self.is_postgres:
             own["publication.autocreate.mode"] = "filtered"
         return connector(self.database, tables) | file_history(self.database, self.folder / "history") | own
 
     def create_worker(self, tables):
         """Offsets are stored seldom, so that a crash repeats events of earlier schemas."""
-        return java_worker(self.folder, self.cluster, [self.connector(tables)], {"offset.flush.interval.ms": 8000})
+        connectors = [self.connector(tables) | KEEP_NULL]
+        return java_worker(self.folder, self.cluster, connectors, {"offset.flush.interval.ms": 8000})
 
     def start(self, tables):
         """Without offsets a crash leads to a second snapshot, which would miss deletions."""
@@ -96,6 +114,15 @@ class Debezium(Source):
         self.worker.start()
 
 
+class ShortestCdc(Source):
+    reads_log = True
+    is_shortest = True
+    sink_settings = Debezium.sink_settings
+
+    def connector(self, tables):
+        return shortest_connector(self.database, tables)
+
+
 class Movable(Debezium):
     """One connector file for the native worker and for Java's. Both use the same file of offsets."""
 
@@ -107,7 +134,7 @@ class Movable(Debezium):
     def create_worker(self, tables):
         self.tables = tables
         create = java_worker if self.is_java else Worker
-        connectors = [self.connector(tables) | self.settings]
+        connectors = [self.connector(tables) | (KEEP_NULL if self.is_java else {}) | self.settings]
         return create(self.folder, self.cluster, connectors, {"offset.flush.interval.ms": 2000})
 
     def start_other_worker(self):

@@ -40,6 +40,8 @@ class Workload:
         self.dropped = []
         self.ids = []
         self.truncated = []
+        # For each column, the revision up to which DDL has changed its values without a record.
+        self.rewritten = {}
         self.counter = 10
         self.statements = []
 
@@ -78,6 +80,13 @@ class Workload:
         names = self.names()
         found = self.database.query(f"select {', '.join(names)} from {self.table}")
         return [dict(zip(names, row, strict=True)) for row in found]
+
+    def published_rows(self):
+        """Leaves out the values that DDL has written, which only a resync brings to a copy."""
+        return [
+            {name: value for name, value in row.items() if row["revision"] > self.rewritten.get(name, -1)}
+            for row in self.rows()
+        ]
 
     def step(self):
         """A sink learns of DDL only from the next row."""
@@ -127,12 +136,15 @@ class Workload:
         if has_default and self.random.random() < 0.5:
             self.required.add(name)
         self.alter(f"add {self.define(name)}" + f" default {TYPES[self.columns[name]][0][0]}" * has_default)
+        if (has_default or may_return) and not self.source.reads_log:
+            self.rewritten[name] = self.counter
 
     def drop(self):
         if len(self.columns) > 3:
             name = self.random.choice(list(self.columns))
             del self.columns[name]
             self.required.discard(name)
+            self.rewritten.pop(name, None)
             self.dropped.append(name)
             self.alter(f"drop {name}")
 
@@ -141,15 +153,19 @@ class Workload:
 
     def narrow(self):
         narrower = {"decimal(10,2)": "bigint", "decimal(14,4)": "bigint", "TS(6)": "TS(3)"}
-        self.retype([(name, narrower[kind]) for name, kind in self.columns.items() if kind in narrower])
+        if name := self.retype([(name, narrower[kind]) for name, kind in self.columns.items() if kind in narrower]):
+            self.rewritten[name] = self.counter
 
     def retype(self, choices):
+        """Returns the column that it has changed."""
         if choices := [(name, kind) for name, kind in choices if kind in self.types]:
             name, kind = self.random.choice(choices)
             self.columns[name] = kind
             self.alter(
                 f"alter {name} type {self.sql_type(name)}" if self.is_postgres else f"modify {self.define(name)}"
             )
+            return name
+        return None
 
     def rename(self):
         former = self.random.choice(list(self.columns))
@@ -159,10 +175,17 @@ class Workload:
             self.required.add(name)
         self.alter(f"rename column {former} to {name}")
 
+        if former in self.rewritten:
+            self.rewritten[name] = self.rewritten.pop(former)
+        # A poll of MySQL cannot tell a renamed column from a new one.
+        if not self.is_postgres and not self.source.reads_log:
+            self.rewritten[name] = self.counter
+
     def add_computed(self):
         name = f"c{self.next_number()}"
         self.columns[name] = "TS(3)"
         self.alter(f"add {self.define(name)} default current_timestamp(3)")
+        self.rewritten[name] = self.counter
 
     def extend_key(self):
         former = f"constraint {self.table}_pkey" if self.is_postgres else "primary key"
