@@ -1,4 +1,4 @@
-"""Real applications are upgraded under the guide's lake.yaml and a JDBC copy. Nobody helps the connectors."""
+"""Real applications are upgraded under a lake and a JDBC copy: with the guide's settings, and with the fewest."""
 
 import datetime
 import json
@@ -11,9 +11,11 @@ from pathlib import Path
 
 import pytest
 import strictyaml
-from cdc.connectors import CLASSES, qualified, wait_until_healthy
+from cdc.connectors import CLASSES, KLAMM_UP, qualified, resync, wait_until_healthy
 from cdc.databases import start_database
 from harness import Worker, eventually, install, klamm
+from replication.sources import polling_connector
+from sink_helpers import losses
 from table_readers import pyiceberg
 from test_jdbc import sink
 
@@ -21,6 +23,19 @@ GUIDE = Path(__file__).parents[2] / "docs/guides/debezium.md"
 # conda-forge's build has another default collation than Oracle's, with which a migration of Wagtail fails.
 MYSQL_OPTIONS = ["--default-time-zone=+00:00", "--character-set-server=utf8mb4"]
 MYSQL_OPTIONS += ["--collation-server=utf8mb4_0900_ai_ci"]
+# The settings of the guide that only tune or repair.
+OPTIONAL = {"table.exclude.list", "skipped.operations", "klamm.reread.on.alter", "klamm.reread.on.cascade"}
+OPTIONAL |= {"transforms.unwrap.delete.tombstone.handling.mode"}
+pytestmark = [
+    pytest.mark.long,
+    pytest.mark.parametrize("kind", ["postgres", "mysql-8.0"]),
+    pytest.mark.parametrize("application", ["wagtail", "airflow"]),
+]
+
+
+def start_databases(folder, kind):
+    options = ["--timezone=UTC"] if kind == "postgres" else MYSQL_OPTIONS
+    return [start_database(folder / name, kind, options) for name in ("database", "target")]
 
 
 def use(folder, database, application, version, name):
@@ -54,6 +69,28 @@ def connectors_of_guide(folder, database, target):
     copy |= {"transforms": "unwrap,name", "transforms.name.type": "org.apache.kafka.connect.transforms.RegexRouter"}
     copy |= {"transforms.name.regex": topics["topics.regex"], "transforms.name.replacement": "$1"}
     return [source, lake, copy]
+
+
+def shortest_connectors(folder, database, target):
+    connectors = connectors_of_guide(folder, database, target)
+    return [{name: value for name, value in one.items() if name not in OPTIONAL} for one in connectors]
+
+
+def polling_connectors(folder, database, target, tables):
+    """Only `bulk` sees the updates of tables that have no common column for the time of a change."""
+    _, lake, copy = shortest_connectors(folder, database, target)
+    copy = {name: value for name, value in copy.items() if "unwrap" not in name and name != "delete.enabled"}
+    source = polling_connector(database, tables, {"mode": "bulk"})
+    return [source, lake | {"table.mode": "upsert"}, copy | {"transforms": "name"}]
+
+
+def tables_keyed_by_id(database):
+    found = database.query(f"""
+        select table_name from information_schema.table_constraints
+        join information_schema.key_column_usage using (constraint_name, table_schema, table_name)
+        where constraint_type = 'PRIMARY KEY' and table_schema = '{qualified(database, "")[:-1]}'
+        group by table_name having count(*) = 1 and min(column_name) = 'id'""")
+    return {table for (table,) in found}
 
 
 def read_tables(database):
@@ -99,7 +136,7 @@ def difference(rows, copies):
     return None
 
 
-def wait_until_equal(folder, worker, database, target):
+def wait_until_equal(folder, worker, database, target, only=None):
     def read_lake(table):
         location = folder / f"lake/tables/db.{qualified(database, table)}"
         return pyiceberg(str(location)) if (location / "metadata/version-hint.text").exists() else []
@@ -117,20 +154,15 @@ def wait_until_equal(folder, worker, database, target):
         assert not left, str(left)
         return True
 
-    tables = read_tables(database)
+    tables = {table: rows for table, rows in read_tables(database).items() if only is None or table in only}
     assert sum(map(bool, tables.values())) >= 10
     left = {(kind, table): None for kind in ("lake", "copy") for table in tables}
     eventually("the copies are equal", are_equal, 240, pause=2)
 
 
-@pytest.mark.long
-@pytest.mark.parametrize("kind", ["postgres", "mysql-8.0"])
-@pytest.mark.parametrize("application", ["wagtail", "airflow"])
 def test_copies_follow_an_upgrade(tmp_path, cluster, application, kind):
-    """MySQL 8.0 does not log the cascades of foreign keys."""
-    options = ["--timezone=UTC"] if kind == "postgres" else MYSQL_OPTIONS
-    database = start_database(tmp_path / "database", kind, options)
-    target = start_database(tmp_path / "target", kind, options)
+    """Nobody helps the connectors. MySQL 8.0 does not log the cascades of foreign keys."""
+    database, target = start_databases(tmp_path, kind)
     use(tmp_path, database, application, "old", "before")
 
     worker = Worker(tmp_path / "worker", cluster, connectors_of_guide(tmp_path, database, target)).start()
@@ -144,3 +176,46 @@ def test_copies_follow_an_upgrade(tmp_path, cluster, application, kind):
     for name in ("lake", "copy"):
         klamm("connect", "verify", name, "--url", worker.url)
     wait_until_equal(tmp_path, worker, database, target)
+
+
+def test_the_shortest_capture_needs_only_the_resyncs_that_it_names(tmp_path, cluster, application, kind):
+    database, target = start_databases(tmp_path, kind)
+    use(tmp_path, database, application, "old", "before")
+
+    worker = Worker(tmp_path / "worker", cluster, shortest_connectors(tmp_path, database, target), KLAMM_UP).start()
+    wait_until_equal(tmp_path, worker, database, target)
+
+    use(tmp_path, database, application, "new", "after")
+    database.query("create table upgraded (id int primary key)")
+    database.query("insert into upgraded values (1)")
+    eventually("the source has read the upgrade", lambda: read_tables(target).get("upgraded"), 240, pause=2)
+
+    remedies = str(losses(worker, "source", "notices"))
+    named = set(re.findall(r"klamm connect resync source \w+\.(\w+)", remedies)) & set(read_tables(database))
+    if named:
+        resync(worker, database, sorted(named))
+    wait_until_equal(tmp_path, worker, database, target)
+
+
+def test_the_shortest_polling_needs_a_resync_only_for_deletes(tmp_path, cluster, application, kind):
+    def ids():
+        return {name: {row["id"] for row in rows} for name, rows in read_tables(database).items() if name in tables}
+
+    database, target = start_databases(tmp_path, kind)
+    use(tmp_path, database, application, "old", "before")
+
+    tables = tables_keyed_by_id(database)
+    connectors = polling_connectors(tmp_path, database, target, sorted(tables))
+    worker = Worker(tmp_path / "worker", cluster, connectors, KLAMM_UP).start()
+    wait_until_equal(tmp_path, worker, database, target, tables)
+
+    use(tmp_path, database, application, "new", "after")
+    tables &= tables_keyed_by_id(database)
+
+    # A poll can also have read a row that lived only during the upgrade, so the topics show what was deleted.
+    def published(table):
+        return {json.loads(record.key())["id"] for record in cluster.consume(f"db.{qualified(database, table)}")}
+
+    if shrunk := [table for table, current in ids().items() if published(table) - current]:
+        resync(worker, database, shrunk, ["lake", "copy"])
+    wait_until_equal(tmp_path, worker, database, target, tables)
