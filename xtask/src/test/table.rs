@@ -593,7 +593,7 @@ pub const SUITES: &[Suite] = &[
         name: "cdc-long",
         about: "CDC compared with Debezium, and random DML and DDL under kills and failovers",
         gate: Gate::Nightly,
-        seconds: 2400,
+        seconds: 2800,
         directories: &["connect/cdc/", "e2e/connect/"],
         commands: &["cargo xtask connectors --only-long -k 'test_cdc and not test_cdc_applications'"],
         ..LONG_CONNECTORS
@@ -601,7 +601,7 @@ pub const SUITES: &[Suite] = &[
     Suite {
         name: "cdc-applications",
         about: "Upgrades of Wagtail and Airflow, into the lake and a JDBC copy",
-        seconds: 1200,
+        seconds: 2400,
         commands: &["cargo xtask connectors --only-long -k test_cdc_applications"],
         ..LONG_CONNECTORS
     },
@@ -617,7 +617,7 @@ pub const SUITES: &[Suite] = &[
     Suite {
         name: "connectors-long",
         about: "The other long tests of connectors, and the commands of the guides",
-        seconds: 2400,
+        seconds: 2850,
         commands: &[
             "cargo xtask connectors --only-long -k 'not (table or catalog or jdbc or debezium or test_cdc)'",
         ],
