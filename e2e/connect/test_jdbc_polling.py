@@ -121,6 +121,18 @@ def test_a_late_commit_arrives_once_in_each_mode_and_through_a_restart(tmp_path,
         assert set(found - Counter(range(1, 9))) <= {7}, "a kill repeats only the last batch"
 
 
+@pytest.mark.parametrize("server", SERVERS[:1])
+def test_a_row_that_leaves_its_second_hides_no_late_one(tmp_path, cluster, database):
+    database.query("create table named (name varchar(9) primary key, at timestamp(0) not null, n int)")
+    database.query("insert into named values ('a', '2024-01-01 10:00:00', 1)")
+    Worker(tmp_path, cluster, [reader(database, "t", mode="timestamp")]).start()
+    expect(cluster, ["t-named"], [1])
+
+    late = "insert into named values ('b', '2024-01-01 10:00:00', 2)"
+    begin(database, late, "update named set at = '2024-01-01 10:00:01', n = 3 where name = 'a'", "commit")
+    expect(cluster, ["t-named"], [1, 2, 3])
+
+
 @pytest.mark.parametrize("server", SERVERS)
 def test_times_of_the_application_and_of_whole_seconds(tmp_path, cluster, database):
     create(database, "keyed", time="timestamp(0)")

@@ -271,14 +271,19 @@ impl Poll<'_> {
         let mut keys = RowKeys::default();
         let mut late: Option<(Place, Place)> = None;
 
-        // Only the number of a place's rows counts. An update that leaves the time alone changes a print, but such a
-        // row has been sent, and a sink that inserts must not get it again.
         while let Some(row) = rows.next().await? {
-            let (place, _) = keys.next(scan.place(&row)?, scan.print(&row)?);
-            if !keys.is_exhausted()
-                && !overlap.is_saturated(place)
-                && !overlap.has_sent_as_many(place, keys.count)
-            {
+            let key @ (place, _) = keys.next(scan.place(&row)?, scan.print(&row)?);
+            if keys.is_exhausted() || overlap.is_saturated(place) {
+                continue;
+            }
+
+            // Without a primary key an update changes the print of a row that has been sent, so only the number counts.
+            let is_sent = if scan.has_key() {
+                overlap.has_sent(key)
+            } else {
+                overlap.has_sent_as_many(place, keys.count)
+            };
+            if !is_sent {
                 late.get_or_insert((place, place)).1 = place;
             }
         }

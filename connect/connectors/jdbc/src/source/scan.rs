@@ -187,14 +187,19 @@ impl Scan {
         self.mode.has_time() && self.id.is_none()
     }
 
-    /// A hash of the values. A new column without a value does not change it.
+    pub fn has_key(&self) -> bool {
+        self.columns.iter().any(|column| column.is_key)
+    }
+
+    /// A hash of the primary key, or else of all values. A new column without a value does not change it.
     pub fn print(&self, row: &Row) -> Result<Option<u32>, Failure> {
         if !self.has_prints() {
             return Ok(None);
         }
 
         let mut hash = 0;
-        for index in 0..self.columns.len() {
+        let has_key = self.has_key();
+        for index in (0..self.columns.len()).filter(|index| !has_key || self.columns[*index].is_key) {
             hash = row.bytes(index)?.map_or(hash, |bytes| XxHash3_64::oneshot_with_seed(hash, bytes));
         }
         Ok(Some(hash as u32))
