@@ -104,6 +104,23 @@ def test_group_offsets_wait_for_the_output_before_them(source, tmp_path):
     eventually("the reset is followed", lambda: committed(standby, "app") == {("input", 0): (1, "")})
 
 
+def test_connector_offsets_are_excluded_only_with_their_tenant(source, tmp_path):
+    copied = ["_shop.klamm-worker-offsets", "_klamm-connect-offsets", "shop.orders"]
+    excluded = ["_scratch", "_test.klamm-worker-offsets", "test.orders"]
+    for topic in excluded + copied:
+        source.create_topic(topic)
+        source.produce(topic, [b"x"])
+    settings = {
+        "klamm.standby.exclude.topics": "_.*,test[.].*",
+        "klamm.standby.connector.offsets.topics": ".*klamm-worker-offsets",
+    }
+    standby = standby_of(source, tmp_path / "standby", settings=settings)
+
+    for topic in copied:
+        wait_until_equal(source, standby, topic)
+    assert set(excluded).isdisjoint(standby.admin().list_topics().topics)
+
+
 def test_enlarged_recreated_and_purged_topics(source, tmp_path):
     for topic in ("grows", "recreated", "purged", "emptied"):
         source.create_topic(topic)

@@ -35,12 +35,16 @@ impl Selection {
         })
     }
 
+    /// The `_` of an offsets topic only keeps it out of the tenants' prefixes, so patterns do not see it. Then `_.*`
+    /// loses no offsets, and `shop\..*` leaves out those of `shop.` together with the records that they stand for.
     #[must_use]
     pub fn excludes(&self, topic: &str) -> bool {
+        let name = topic.strip_prefix('_').filter(|_| self.holds(topic)).unwrap_or(topic);
+
         is_internal(topic)
             || topic == METADATA_TOPIC
             || OF_BROKERS.iter().any(|prefix| topic.starts_with(prefix))
-            || matches(&self.excluded, topic)
+            || matches(&self.excluded, name)
     }
 
     /// Returns true if the batches of the topic wait behind the barrier.
