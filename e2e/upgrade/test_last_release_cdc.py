@@ -5,6 +5,7 @@ from pathlib import Path
 
 from cdc.connectors import stored_offsets
 from harness import eventually
+from test_cdc_hidden import published, with_users
 from test_cdc_keyless import Replicas
 
 RELEASED = Path(os.environ["KLAMM_RELEASED_PROGRAMS"])
@@ -36,3 +37,21 @@ def test_a_table_without_a_key_stays_left_out_until_it_is_named(tmp_path, cluste
     replicas.target.query("create table leftover (n int)")
     replicas.name_held_table(SCHEMAS)
     replicas.wait_until_equal("leftover", "n")
+
+
+def test_tables_go_on_beside_a_mask_and_its_generated_column_ends(tmp_path, cluster):
+    replicas = with_users(tmp_path, cluster, "mariadb")
+    replicas.run("alter table users add loud varchar(20) as (upper(ssn)) stored", "create table log as select 1 as n")
+    replicas.sinks.clear()
+    replicas.start(SCHEMAS, RELEASED / "klamm-worker")
+    eventually("all is sent", lambda: "secret" in published(replicas, "users"))
+    eventually("the snapshot has ended", lambda: "INITIAL" not in str(stored_offsets(replicas.worker) or "INITIAL"))
+
+    for number in (2, 3):
+        replicas.worker.stop()
+        replicas.run(f"insert into users (id, ssn) values ({number}, 'newer')", f"insert into log values ({number})")
+        replicas.start(SCHEMAS)
+        eventually("the row arrives", lambda count=number: len(cluster.consume(replicas.topic("log"))) == count)
+
+    assert len(cluster.consume(replicas.topic("users"))) == 3
+    assert "newer" not in published(replicas, "users")

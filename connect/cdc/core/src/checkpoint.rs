@@ -4,7 +4,9 @@
 //! small JSON text. Large state is written first, as notes, and that text refers to it by slot and hash.
 
 use crate::{
+    Config,
     bugs::Bug,
+    held::HeldTables,
     records::Numbers,
     snapshot::{KnownTable, Scan, Snapshots},
 };
@@ -30,6 +32,8 @@ struct Checkpoint {
     scan: Scan,
     tables: Reference,
     database: Option<Reference>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    held: Option<Reference>,
     #[serde(default, skip_serializing_if = "Numbers::is_empty")]
     numbers: Numbers,
 }
@@ -45,17 +49,33 @@ struct Reference {
 pub struct Restored {
     pub snapshots: Option<Snapshots>,
     pub database: Option<Arc<str>>,
+    held: Option<Arc<str>>,
     pub numbers: Numbers,
     /// The offset refers to state that this offset store does not have.
     pub is_missing: bool,
 }
+
+impl Restored {
+    pub fn held_tables(&self, config: &Arc<Config>) -> Result<HeldTables> {
+        let sent = self.snapshots.iter().flat_map(|snapshots| snapshots.tables().iter());
+        HeldTables::restore(
+            config.clone(),
+            self.held.as_deref(),
+            sent.map(|table| table.name.clone()).collect(),
+        )
+    }
+}
+
+/// The text of a note, and where it is stored.
+type Stored = Option<(Arc<str>, Reference)>;
 
 pub struct Checkpoints {
     notes: Notes,
     /// The fields that the keys of all its notes have.
     owner: Position,
     tables: Option<(Arc<[KnownTable]>, Reference)>,
-    database: Option<(Arc<str>, Reference)>,
+    database: Stored,
+    held: Stored,
     has_noted_offset: bool,
 }
 
@@ -73,7 +93,7 @@ impl Checkpoints {
     pub fn new(notes: Notes, connector: &str, partition: &Position) -> Self {
         let mut owner = partition.clone();
         owner.insert("cdc".to_owned(), connector.into());
-        Self { notes, owner, tables: None, database: None, has_noted_offset: false }
+        Self { notes, owner, tables: None, database: None, held: None, has_noted_offset: false }
     }
 
     /// Notes outlast a reset of the offsets.
@@ -121,8 +141,19 @@ impl Checkpoints {
             self.database = self.read("database", reference).await?.map(|text| (text.into(), reference));
         }
 
-        let database = self.database.as_ref().map(|(text, _)| text.clone());
-        Ok(Restored { is_missing: snapshots.is_none(), snapshots, database, numbers: checkpoint.numbers })
+        if let Some(reference) = checkpoint.held {
+            self.held = self.read("held", reference).await?.map(|text| (text.into(), reference));
+        }
+
+        let [database, held] =
+            [&self.database, &self.held].map(|note| note.as_ref().map(|(text, _)| text.clone()));
+        Ok(Restored {
+            is_missing: snapshots.is_none(),
+            snapshots,
+            database,
+            held,
+            numbers: checkpoint.numbers,
+        })
     }
 
     /// Completes an offset. It may be repeated after an error, but each poll has only one state.
@@ -131,6 +162,7 @@ impl Checkpoints {
         offset: &mut Position,
         snapshots: &Snapshots,
         database: Option<&Arc<str>>,
+        held: &Arc<str>,
         numbers: &Numbers,
     ) -> Result<()> {
         let tables = match &self.tables {
@@ -142,14 +174,10 @@ impl Checkpoints {
         };
         self.tables = Some((snapshots.tables().clone(), tables));
 
-        let reference = match (database, &self.database) {
-            (None, _) => None,
-            (Some(text), Some((known, reference))) if Arc::ptr_eq(known, text) => Some(*reference),
-            (Some(text), last) => {
-                Some(self.write("database", text, last.as_ref().map(|(_, reference)| *reference)).await?)
-            }
-        };
-        self.database = database.cloned().zip(reference);
+        self.database = self.update("database", database, &self.database).await?;
+        self.held = self.update("held", Some(held), &self.held).await?;
+        let [database, held] =
+            [&self.database, &self.held].map(|note| note.as_ref().map(|(_, place)| *place));
 
         // Debezium takes a whole snapshot if it finds these.
         if snapshots.remaining() > 0 {
@@ -160,9 +188,18 @@ impl Checkpoints {
         let scan = snapshots.scan().clone();
         let numbers = numbers.clone();
         let checkpoint =
-            Checkpoint { position: hash_position(offset), scan, tables, database: reference, numbers };
+            Checkpoint { position: hash_position(offset), scan, tables, database, held, numbers };
         offset.insert(OWN.to_owned(), serde_json::to_string(&checkpoint).map_err(unexpected)?.into());
         Ok(())
+    }
+
+    async fn update(&self, kind: &str, text: Option<&Arc<str>>, last: &Stored) -> Result<Stored> {
+        let Some(text) = text else { return Ok(None) };
+        let reference = match last {
+            Some((known, reference)) if Arc::ptr_eq(known, text) => *reference,
+            _ => self.write(kind, text, last.as_ref().map(|(_, reference)| *reference)).await?,
+        };
+        Ok(Some((text.clone(), reference)))
     }
 
     async fn write(&self, kind: &str, text: &str, last: Option<Reference>) -> Result<Reference> {

@@ -3,7 +3,7 @@
 use crate::{
     Filter, Profile, TableName,
     filter::patterns,
-    records::{ColumnRules, is_column_rule, table_topic},
+    records::{ColumnRules, is_column_rule, public_name, table_topic},
     settings, support,
 };
 use klamm_connect_api::{Position, keys::REREAD};
@@ -154,6 +154,22 @@ impl Config {
             || !common::HiddenFields::of(&self.settings).is_empty()
     }
 
+    /// A hash that changes with an edit of what it hides.
+    pub(crate) fn hiding_rules(&self) -> u64 {
+        let hides = |name: &&str| crate::coverage::hides_columns(name) || is_column_rule(name);
+        let lists =
+            self.given_settings().filter(hides).flat_map(|name| [public_name(name), &self.settings.0[name]]);
+        let by_smt = (!common::HiddenFields::of(&self.settings).is_empty()).then_some("transforms");
+
+        XxHash3_64::oneshot(Vec::from_iter(lists.chain(by_smt)).join("\0").as_bytes())
+    }
+
+    /// The characters of a column's values that masks, truncations and the exclude list let pass. The name includes
+    /// the table. An include list does not count, because it publishes only what it names.
+    pub(crate) fn visible_length(&self, column: &str) -> Result<usize, Problem> {
+        if self.filter.excludes_column(column)? { Ok(0) } else { self.column_rules.visible_length(column) }
+    }
+
     fn given_settings(&self) -> impl Iterator<Item = &str> {
         self.settings.0.iter().filter(|(_, value)| !value.trim().is_empty()).map(|(name, _)| name.as_str())
     }
@@ -162,14 +178,16 @@ impl Config {
     pub fn reveals_input(&self, table: &TableName, column: &str, inputs: &[String]) -> Result<bool, Problem> {
         for input in inputs {
             if self.hides_column(table, input)? {
-                let name = format!("{table}.{column}");
-                let is_named = has_name(self.settings.text(&settings::COLUMN_LISTS[0]), &name);
-                let is_shown =
-                    !self.filter.excludes_column(&name)? && self.column_rules.visible_length(&name)? > 0;
-                return Ok(is_shown && !is_named);
+                return self.shows_unasked(table, column);
             }
         }
         Ok(false)
+    }
+
+    pub(crate) fn shows_unasked(&self, table: &TableName, column: &str) -> Result<bool, Problem> {
+        let name = format!("{table}.{column}");
+        let is_named = has_name(self.settings.text(&settings::COLUMN_LISTS[0]), &name);
+        Ok(!is_named && self.visible_length(&name)? > 0)
     }
 
     /// True if a filter, a mask, a truncation or an SMT keeps some of the column's values out of the records.

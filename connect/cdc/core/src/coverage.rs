@@ -198,27 +198,29 @@ pub fn check_alias<'a>(
     columns.try_for_each(|column| check_former_name(config, table, column, &format!("{alias}.{column}")))
 }
 
-/// Fails if a column would publish what the settings hide under the name `hidden`, which includes a table.
+/// True if a column would publish what the settings hide under the name `hidden`, which includes a table.
+pub(crate) fn exposes(
+    config: &Config,
+    table: &TableName,
+    column: &str,
+    hidden: &str,
+) -> Result<bool, Problem> {
+    Ok(config.visible_length(hidden)? < config.visible_length(&format!("{table}.{column}"))?
+        && config.filter.has_column(table, column)?)
+}
+
+/// Fails if the column [`exposes`] `hidden`.
 pub(crate) fn check_former_name(
     config: &Config,
     table: &TableName,
     column: &str,
     hidden: &str,
 ) -> Result<(), Problem> {
-    // An include list is not inherited: it publishes only what it names.
-    let visible_length = |column: &str| {
-        if config.filter.excludes_column(column)? {
-            Ok(0)
-        } else {
-            config.column_rules.visible_length(column)
-        }
-    };
-
-    let exposed = format!("{table}.{column}");
-    if visible_length(hidden)? >= visible_length(&exposed)? || !config.filter.has_column(table, column)? {
+    if !exposes(config, table, column, hidden)? {
         return Ok(());
     }
 
+    let exposed = format!("{table}.{column}");
     let setting = if config.filter.excludes_column(hidden)? { COLUMN_LISTS[1].name } else { "column.mask" };
     let message = format!(
         "{hidden} is hidden, but a rename, a copy or partitioning would publish it as {exposed}. Make the pattern \

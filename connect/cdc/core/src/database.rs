@@ -139,6 +139,9 @@ pub struct ListedTable {
     pub identity: String,
     /// True if it can be read in chunks, by a unique key without NULL that updates and deletes carry.
     pub has_key: bool,
+    pub is_partition: bool,
+    /// Their names, or none while its definition is unknown.
+    pub columns: Vec<String>,
     /// True on proof that the stream has had all its changes since it was created, so that it needs no snapshot.
     pub is_streamed_whole: bool,
     /// Why it has this identity, if its topic may have older rows.
@@ -151,7 +154,7 @@ pub struct ListedTable {
     pub is_filtered: bool,
     /// The stream has only its inserts and truncates.
     pub is_insert_only: bool,
-    /// Why it is not sent, with the remedy. Only a [`RowReader`] lists such a table, and cannot read it.
+    /// Why it is not sent, with the remedy. A [`Session`] does not list such a table.
     pub obstacle: Option<String>,
 }
 
@@ -161,6 +164,8 @@ impl ListedTable {
         Self {
             name,
             has_key,
+            is_partition: false,
+            columns: Vec::new(),
             identity: String::new(),
             is_streamed_whole: false,
             cause: None,

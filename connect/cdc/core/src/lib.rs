@@ -9,8 +9,10 @@ mod config;
 pub mod coverage;
 mod database;
 mod filter;
+pub mod generated;
 mod health;
 mod heartbeat;
+pub mod held;
 mod keyless;
 mod lock_watch;
 mod model;
@@ -33,6 +35,7 @@ pub use database::{
     RowReader, Session,
 };
 pub use filter::{Filter, Selection, entries, plain_entry, plain_name};
+pub use health::show as show_notice;
 pub use model::{Change, Cursor, Event, KeyMove, Operation, Row, Table, TableName, Transaction};
 pub use plugin::plugin;
 pub use records::transaction_block;

@@ -36,8 +36,9 @@ pub struct Table {
     pub key: Vec<usize>,
     /// The required columns that are optional in the value all the same.
     pub relaxed: Vec<usize>,
-    /// By generated column that a header carries: the columns from which it is computed.
+    /// By generated column, in their order: the columns from which it is computed.
     pub inputs: Vec<(usize, Vec<String>)>,
+    pub is_partition: bool,
     /// `None` if the ids of its columns are unknown.
     pub stamp: Option<Stamp>,
 }

@@ -44,11 +44,12 @@ impl CaptureReader {
     /// The stored state gives the columns the ids that the task gives them.
     async fn connect(&mut self) -> Result<Box<dyn RowReader>> {
         let offset = self.offsets.get(&self.partition).await?.unwrap_or_default();
-        let state = self.checkpoints.restore(&offset).await?.database;
-        let resume = Resume { offset: &offset, state: state.as_deref(), floor: None };
+        let restored = self.checkpoints.restore(&offset).await?;
+        let resume = Resume { offset: &offset, state: restored.database.as_deref(), floor: None };
         let mut rows = self.database.open_reader(&self.config, resume).await?;
 
-        let listed = rows.tables().await?;
+        let mut listed = rows.tables().await?;
+        restored.held_tables(&self.config)?.review(&mut listed)?;
         self.tables =
             listed.iter().map(|table| (table.name.clone(), source_table(&self.config, table))).collect();
         Ok(rows)

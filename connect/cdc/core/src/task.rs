@@ -10,6 +10,7 @@ use crate::{
     coverage,
     health::{self, HealthWatch},
     heartbeat,
+    held::HeldTables,
     keyless::KeylessTables,
     lock_watch::{self, SessionSlot},
     records::RecordWriter,
@@ -70,6 +71,7 @@ pub struct CaptureTask {
     snapshots: Snapshots,
     resyncs: Resyncs,
     keyless: KeylessTables,
+    held: HeldTables,
     list_at: Instant,
     chunk_at: Instant,
     /// The time at which the snapshot last advanced or had nothing to do.
@@ -107,7 +109,8 @@ impl CaptureTask {
             Some(offset) => checkpoints.restore(offset).await?,
             None => Restored::default(),
         };
-        let was_reset = checkpoints.has_had_offset().await? && stored.is_none();
+        let has_had_offset = checkpoints.has_had_offset().await?;
+        let was_reset = has_had_offset && stored.is_none();
         if restored.is_missing {
             remarks.record_incident(
                 "state",
@@ -128,8 +131,12 @@ impl CaptureTask {
             emptied: restored.snapshots.as_ref().map(Snapshots::emptied_tables).unwrap_or_default(),
         });
 
+        let mut held = restored.held_tables(&config)?;
+        held.follows_debezium = has_ended_snapshot && !has_had_offset && restored.snapshots.is_none();
+
         let now = Instant::now();
         let mut task = Self {
+            held,
             resyncs: Resyncs::new(config.clone(), remarks.clone(), restart),
             keyless: KeylessTables::new(config.clone(), remarks.clone(), &restored.numbers),
             heartbeat_query: heartbeat::start(database.clone(), config.clone(), remarks.clone()),
@@ -223,7 +230,10 @@ impl CaptureTask {
     }
 
     async fn list_tables(&mut self, session: &mut dyn Session, adopts_tables: bool) -> Result<()> {
-        let listed = session.tables().await?;
+        let mut listed = session.tables().await?;
+        self.held.review(&mut listed)?;
+        self.held.report(&self.remarks);
+        listed.retain(|table| table.obstacle.is_none());
         coverage::check_topics(&self.config, listed.iter().map(|table| table.name.clone()))?;
 
         self.keyless.list(&listed, &mut self.writer.numbers, &mut self.resyncs.requests)?;
@@ -327,6 +337,7 @@ impl CaptureTask {
 
         for event in events {
             match &event {
+                Event::Change(change) if !self.held.admit(&change.table)? => continue,
                 Event::Change(change) if !self.snapshots.admit(change) => continue,
                 Event::Change(change) if change.operation == Operation::Truncate => {
                     self.note_truncate(&change.table.name)
@@ -464,7 +475,13 @@ impl CaptureTask {
         let mut offset = self.position.clone().expect("a session has been opened");
         self.writer.transactions.store(&mut offset);
         self.checkpoints
-            .attach(&mut offset, &self.snapshots, self.state.as_ref(), &self.writer.numbers)
+            .attach(
+                &mut offset,
+                &self.snapshots,
+                self.state.as_ref(),
+                &self.held.state(),
+                &self.writer.numbers,
+            )
             .await?;
 
         if offset != self.last_offset {

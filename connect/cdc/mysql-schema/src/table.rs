@@ -55,6 +55,9 @@ pub struct Column {
     /// `AUTO_INCREMENT` or `ON UPDATE`.
     #[serde(skip_serializing_if = "Not::not")]
     pub(crate) automatic: bool,
+    /// The columns from which a generated one is computed, in the table's order.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub inputs: Vec<String>,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

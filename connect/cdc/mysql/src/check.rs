@@ -8,9 +8,9 @@ use crate::{
     server::{self, KEEP_RDS_BINLOG, Retention, Server},
 };
 use klamm_cdc::{
-    Config,
+    Config, ListedTable,
     coverage::{self, Inventory},
-    entries, plain_name,
+    entries, held, plain_name,
     settings::{DATABASE_LISTS, HOST, PASSWORD, REREAD_CASCADES, TABLE_LISTS, USER},
 };
 use klamm_cdc_mysql_schema::TableName;
@@ -212,6 +212,11 @@ async fn check_coverage(server: &Server, connection: &mut Connection) -> Result<
 
     let mut problems = coverage::check_patterns(&server.config, &inventory)?;
     problems.extend(coverage::check_hidden(&server.config, &inventory, &keys)?);
+    let listed = keys.iter().map(|(name, key)| ListedTable {
+        columns: inventory[name].clone(),
+        ..ListedTable::new(name.clone(), !key.is_empty())
+    });
+    problems.extend(held::check(&server.config, listed.collect()));
     problems.extend(coverage::check_topics(&server.config, keys.into_keys()).err());
     Ok(problems)
 }

@@ -5,7 +5,7 @@ use crate::{
     definitions::{Definitions, lookup},
     failure::{Failure, Result},
     offset::Offset,
-    server::{Server, shared_name},
+    server::Server,
     snapshot::Snapshots,
     source::{Provenance, Source},
 };
@@ -46,8 +46,7 @@ impl RowReader for MySqlReader {
 
         for name in self.server.list_tables(&mut self.connection).await? {
             if self.server.captures(&name)? {
-                let has_key = self.definitions.table(&name).is_none_or(|table| !table.key().is_empty());
-                listed.push(ListedTable::new(shared_name(&name), has_key));
+                listed.push(self.definitions.listed(&name));
             }
         }
         Ok(listed)

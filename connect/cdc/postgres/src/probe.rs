@@ -5,7 +5,7 @@ use crate::{
     client::{Endpoint, Failure, Purpose, identifier, qualified},
     connect,
     owner::{self, Ownership},
-    publication::{Gap, Held, Plan, Publication, Survey, check_outbox},
+    publication::{Gap, Plan, Publication, Survey, check_outbox},
     server::Context,
     settings::{AUTOCREATE, DATABASE, FAILOVER, PUBLICATION, SLOT, SSL_MODE},
     slot::{self, Slot},
@@ -79,8 +79,7 @@ async fn examine_tables(context: &mut Context, problems: &mut Vec<Problem>) -> R
         problems.push(Problem::warning(AUTOCREATE.name, message));
     }
 
-    let mut survey = Survey { plan: Plan::new(config, &publication, &tables)?, publication, tables };
-    Held::of_new_connector().review(config, &mut survey, |_| true)?;
+    let survey = Survey { plan: Plan::new(config, &publication, &tables)?, publication, tables };
     problems.extend(Gap::ALL.into_iter().filter_map(|gap| warning(&TABLE_LISTS[0], survey.notice(gap))));
 
     problems.extend(coverage::check_patterns(config, &survey.inventory())?);
@@ -100,6 +99,9 @@ async fn examine_tables(context: &mut Context, problems: &mut Vec<Problem>) -> R
         problems
             .push(Problem::error(USER.name, format!("may not read all rows for the snapshot. Run: {sql}")));
     }
+
+    let listed = captured.iter().map(|table| survey.listed(table, &config.settings));
+    problems.extend(klamm_cdc::held::check(config, listed.collect()));
 
     let keys = captured.iter().map(|table| (table.table_name(), table.key_columns.clone())).collect();
     problems.extend(coverage::check_hidden(config, &survey.inventory(), &keys)?);

@@ -172,7 +172,7 @@ impl Tables {
         let is_fresh = |table: &TableSummary| has_no_records(remembered, holders, table);
         new_tables
             .held
-            .review(&context.config, &mut survey, |table| inserts.sends_name(table) || is_fresh(table))?;
+            .review(&context.config, &mut survey, |table| inserts.sends_name(table) || is_fresh(table));
 
         let (mut sent, mut omitted) = (Vec::new(), BTreeMap::new());
         for (gap, index) in survey.plan.gaps.iter().filter(|(gap, _)| gap.omits_table()) {
@@ -320,7 +320,7 @@ impl Tables {
         let before = (new_tables.held.clone(), inserts.stored.clone());
         new_tables
             .held
-            .review(&context.config, &mut survey, |table| inserts.sends_name(table) || is_fresh(table))?;
+            .review(&context.config, &mut survey, |table| inserts.sends_name(table) || is_fresh(table));
         inserts.review(context, &mut survey, is_fresh).await?;
         if new_tables.held != before.0 || inserts.stored != before.1 {
             self.encoded = None;

@@ -2,7 +2,7 @@
 
 use super::{columns::Edit, names};
 use crate::{
-    Config, Row, Table, TableName, carried, settings,
+    Config, Row, Table, TableName, carried, generated, settings,
     source_block::{field, versioned},
 };
 use klamm_connect_core::{
@@ -45,12 +45,16 @@ impl Layout {
         let mode = config.settings.choice(&settings::SCHEMA_NAMES);
         let name = |suffix: &str| names::adjust(&format!("{topic}.{suffix}"), mode, true);
 
+        let computed = table.inputs.iter().map(|(index, inputs)| (&table.columns[*index].name, inputs));
+        let withheld = generated::withheld(config, &table.name, computed)?;
+
         let mut fields = Vec::new();
         let mut is_included = Vec::new();
         let mut field_names = Vec::new();
         let mut edits = Vec::new();
         for (index, column) in table.columns.iter().enumerate() {
-            let is_wanted = config.filter.has_column(&table.name, &column.name)?;
+            let is_wanted =
+                config.filter.has_column(&table.name, &column.name)? && !withheld.contains(&&column.name);
             let spelling = config.settings.choice(&settings::FIELD_NAMES);
             field_names.push(is_wanted.then(|| names::adjust(&column.name, spelling, false)));
             is_included.push(is_wanted && column.schema != *UNKNOWN_TYPE);
@@ -74,6 +78,10 @@ impl Layout {
         let row_schema = struct_of(config, fields)?.named(name("Value")).optional(true).shared();
 
         let key_columns = key_columns(config, table)?;
+        let mut key_names = key_columns.iter().map(|index| &table.columns[*index].name);
+        if let Some(column) = key_names.find(|column| withheld.contains(column)) {
+            return Err(generated::refuse_key(&table.name, column));
+        }
         let key_fields = key_columns.iter().map(|index| table.columns[*index].clone()).collect();
         let key_schema = struct_of(config, key_fields)?.named(name("Key")).shared();
 

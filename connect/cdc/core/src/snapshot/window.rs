@@ -97,6 +97,7 @@ mod tests {
             key: vec![0],
             relaxed: Vec::new(),
             inputs: Vec::new(),
+            is_partition: false,
             stamp: None,
         });
         let rows = vec![vec![Value::Int64(1)]];

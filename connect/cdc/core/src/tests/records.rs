@@ -19,6 +19,7 @@ fn update(lines: &str, unavailable: &[usize]) -> Result<Vec<Record>> {
         key: vec![0],
         relaxed: Vec::new(),
         inputs: Vec::new(),
+        is_partition: false,
         stamp: None,
     };
 

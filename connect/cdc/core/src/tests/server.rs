@@ -101,6 +101,7 @@ fn definition(table: &str, version: usize) -> Arc<Table> {
         key,
         relaxed: Vec::new(),
         inputs: Vec::new(),
+        is_partition: false,
         stamp: None,
     })
 }

@@ -62,6 +62,7 @@ async fn a_resync_of_f4136dd8_goes_on_at_its_cursor_and_ends_with_its_id() {
             key: vec![0],
             relaxed: Vec::new(),
             inputs: Vec::new(),
+            is_partition: false,
             stamp: None,
         };
         let table = Arc::new(table);

@@ -52,6 +52,9 @@ impl Table {
         let successors: Vec<_> =
             self.columns.iter().map(|column| column.successor(&mut clauses, session)).collect();
         table.indexes = self.remaining_indexes(&clauses, &successors);
+        let new_names = self.columns.iter().zip(&successors);
+        let new_names =
+            Vec::from_iter(new_names.filter_map(|(old, new)| Some((&*old.name, new.as_ref()?.name.clone()))));
         table.columns = successors.into_iter().flatten().collect();
 
         for clause in clauses.columns {
@@ -60,6 +63,8 @@ impl Table {
         for edit in clauses.edits {
             table.edit_new_column(edit, session)?;
         }
+
+        table.resolve_inputs(&new_names);
 
         for clause in clauses.indexes {
             table.add_index(clause)?;
@@ -113,6 +118,25 @@ impl Table {
         };
         self.columns.insert(position, clause.column);
         Ok(())
+    }
+
+    /// Keeps the inputs that are columns. MariaDB lets an expression follow a rename, so a former name counts too.
+    fn resolve_inputs(&mut self, new_names: &[(&str, String)]) {
+        for index in 0..self.columns.len() {
+            let mut inputs = std::mem::take(&mut self.columns[index].inputs);
+            if inputs.is_empty() {
+                continue;
+            }
+
+            let renamed =
+                new_names.iter().filter(|(old, _)| inputs.iter().any(|input| same_name(input, old)));
+            let renamed = Vec::from_iter(renamed.map(|(_, new)| new.clone()));
+            inputs.extend(renamed);
+
+            let names = self.columns.iter().map(|column| &column.name);
+            self.columns[index].inputs =
+                names.filter(|name| inputs.iter().any(|input| same_name(input, name))).cloned().collect();
+        }
     }
 
     /// Handles an edit that no old column has taken.

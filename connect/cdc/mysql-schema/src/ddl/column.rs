@@ -128,7 +128,7 @@ impl Cursor<'_> {
             clause.system_versioned = true;
         } else if self.accept("AS") {
             clause.generated = true;
-            self.skip()?;
+            clause.column.inputs = self.expression_names()?;
         } else if self.accept("CONSTRAINT") {
             self.skip_to("CHECK|REFERENCES")?;
         } else if self.accept("REFERENCES") {
@@ -139,6 +139,21 @@ impl Cursor<'_> {
             return Err(self.unexpected("an attribute of a column"));
         }
         Ok(())
+    }
+
+    /// Returns each name in an expression that is not a function's. Those of keywords are among them.
+    fn expression_names(&mut self) -> Result<Vec<String>> {
+        let start = self.tokens;
+        self.skip()?;
+
+        let pairs = start[..start.len() - self.tokens.len()].array_windows();
+        let names = pairs.filter_map(|pair| match pair {
+            [_, Token::Symbol('(')] => None,
+            [Token::Word(word), _] => Some((*word).to_owned()),
+            [Token::QuotedName(name), _] => Some(name.clone()),
+            _ => None,
+        });
+        Ok(names.collect())
     }
 
     fn skip_reference(&mut self) -> Result<()> {

@@ -196,3 +196,13 @@ fn a_damaged_statement_changes_a_table_only_if_it_says_so() {
         }
     }
 }
+
+#[test]
+fn the_inputs_of_a_generated_column_follow_renames() {
+    let mut replica = Replica::new(Flavor::MariaDb);
+    replica
+        .run("alter table t add upper int, add g text as (upper(`B`) + A + 'upper'); alter table t change b c text")
+        .unwrap();
+
+    assert_eq!(replica.catalog.table(&table_name()).unwrap().columns[3].inputs, ["a", "c"]);
+}

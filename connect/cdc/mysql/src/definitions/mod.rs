@@ -56,7 +56,7 @@ impl Definitions {
     pub fn restore(server: &Arc<Server>, resume: Option<Resume>, remarks: &Remarks) -> Result<Self> {
         let mut state = match resume.and_then(|resume| resume.state) {
             Some(text) => State::decode(text)?,
-            None => State { is_inherited: resume.is_some(), ..State::default() },
+            None => State { is_inherited: resume.is_some(), has_inputs: true, ..State::default() },
         };
         for (name, capture) in std::mem::take(&mut state.captures) {
             if server.captures(&name)? {
@@ -124,6 +124,8 @@ impl Definitions {
         connection: &mut Connection,
         origin: Origin<'_>,
     ) -> Result<Vec<(TableName, String)>> {
+        self.learn_inputs(connection).await?;
+
         let mut names = self.server.list_tables(connection).await?;
         names.extend(self.state.catalog.names());
         names.sort();
@@ -349,8 +351,13 @@ impl Definitions {
         // Sinks could not use the records without a key.
         let has_gained_key =
             old.zip(self.table(name)).is_some_and(|(old, new)| old.key().is_empty() && !new.key().is_empty());
+        // No copy gets the values of these.
+        let withheld = self.table(name).map(|new| self.withheld(name, new)).transpose()?.unwrap_or_default();
+        let mut altered = altered.to_vec();
+        altered.retain(|(column, change)| *change != ColumnChange::Filled || !withheld.contains(&column));
+
         let cause =
-            alterations::reread_or_report(&self.server.config, &self.remarks, &shared_name(name), altered)?;
+            alterations::reread_or_report(&self.server.config, &self.remarks, &shared_name(name), &altered)?;
         let cause = cause.or_else(|| has_gained_key.then(|| alterations::GAINED_KEY.to_owned()));
 
         if cause.is_some() { self.renew(name, cause) } else { Ok(()) }
@@ -424,6 +431,7 @@ impl Definitions {
         self.edit().captures.remove(name);
         self.doubts.remove(name);
         self.layouts.remove(name);
+        self.remarks.withdraw(&targets::omissions_subject(name));
     }
 
     /// The table gets a new snapshot.
@@ -451,6 +459,19 @@ impl Definitions {
         Ok(self.coverage.report(&self.server.config, &self.remarks, inventory)?)
     }
 
+    /// With the facts that its definition has.
+    pub fn listed(&self, name: &TableName) -> ListedTable {
+        let table = self.table(name);
+        ListedTable {
+            columns: table
+                .iter()
+                .flat_map(|table| &table.columns)
+                .map(|column| column.name.clone())
+                .collect(),
+            ..ListedTable::new(shared_name(name), table.is_none_or(|table| !table.key().is_empty()))
+        }
+    }
+
     pub fn list(&self) -> Vec<ListedTable> {
         let waiting = self.doubts.keys().filter(|name| !self.state.captures.contains_key(name));
         let names = self.state.captures.keys().chain(waiting);
@@ -458,15 +479,7 @@ impl Definitions {
         let listed = names.filter(|name| self.table(name).is_none_or(|table| !table.sequence)).map(|name| {
             let Capture { identity, is_streamed_whole, cause, foreign_keys, successor, .. } =
                 self.state.captures.get(name).cloned().unwrap_or_default();
-            let has_key = self.table(name).is_none_or(|table| !table.key().is_empty());
-            ListedTable {
-                identity,
-                is_streamed_whole,
-                cause,
-                foreign_keys,
-                successor,
-                ..ListedTable::new(shared_name(name), has_key)
-            }
+            ListedTable { identity, is_streamed_whole, cause, foreign_keys, successor, ..self.listed(name) }
         });
         listed.collect()
     }

@@ -1,12 +1,12 @@
-//! Asks the server for what the binlog does not tell: new grants and views.
+//! Asks the server for what the binlog does not tell: new grants, views, and the inputs of generated columns.
 
-use super::Definitions;
+use super::{Definitions, lookup};
 use crate::{
     client::{Connection, quote_table},
     failure::{Failure, Result, code},
     position::StreamPosition,
 };
-use klamm_cdc_mysql_schema::TableName;
+use klamm_cdc_mysql_schema::{Table, TableName};
 
 impl Definitions {
     /// Captures the tables that a grant has made visible.
@@ -35,6 +35,29 @@ impl Definitions {
         if !due.is_empty() {
             self.learn(connection, due, position.origin()).await?;
         }
+        Ok(())
+    }
+
+    /// Completes the definitions that f4136dd8 has stored, once the connector hides a column.
+    pub(super) async fn learn_inputs(&mut self, connection: &mut Connection) -> Result<()> {
+        if self.state.has_inputs || !self.server.config.hides_any_column() {
+            return Ok(());
+        }
+
+        for name in Vec::from_iter(self.state.catalog.names()) {
+            let Some(mut table) = self.table(&name).map(|known| Table::clone(known)) else { continue };
+            let Ok((current, _)) = lookup::read_definition(&self.server, connection, &name).await? else {
+                continue;
+            };
+
+            for column in &mut table.columns {
+                if let Some(found) = current.columns.iter().find(|found| found.name == column.name) {
+                    column.inputs.clone_from(&found.inputs);
+                }
+            }
+            self.edit().catalog.insert(name, table);
+        }
+        self.edit().has_inputs = true;
         Ok(())
     }
 

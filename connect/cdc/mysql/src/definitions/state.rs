@@ -53,6 +53,8 @@ pub struct State {
     pub aliases: BTreeMap<TableName, BTreeSet<String>>,
     /// The helper tables of online schema changes, with the columns that their originals will have.
     pub helpers: BTreeMap<TableName, ColumnHistory>,
+    /// The catalog has the inputs of generated columns.
+    pub has_inputs: bool,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -66,6 +68,8 @@ struct Stored {
     aliases: Vec<(TableName, BTreeSet<String>)>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     helpers: Vec<(TableName, ColumnHistory)>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    has_inputs: bool,
 }
 
 impl State {
@@ -89,6 +93,7 @@ impl State {
             vacated: self.vacated.clone(),
             is_inherited: self.is_inherited,
             selection: self.selection.clone(),
+            has_inputs: self.has_inputs,
             helpers: self.helpers.clone().into_iter().collect(),
             aliases: self.aliases.clone().into_iter().collect(),
         };
@@ -97,7 +102,7 @@ impl State {
     }
 
     pub fn decode(text: &str) -> Result<Self> {
-        let Stored { catalog, captures, vacated, is_inherited, selection, aliases, helpers } =
+        let Stored { catalog, captures, vacated, is_inherited, selection, aliases, helpers, has_inputs } =
             serde_json::from_str(text).map_err(|error| {
                 Failure::damaged(format!("the stored table definitions are damaged: {error}"))
             })?;
@@ -108,6 +113,7 @@ impl State {
             vacated,
             is_inherited,
             selection,
+            has_inputs,
             helpers: helpers.into_iter().collect(),
             aliases: aliases.into_iter().collect(),
         })

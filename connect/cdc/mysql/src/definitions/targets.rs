@@ -18,7 +18,7 @@ use crate::{
     failure::{Failure, Result},
     server::shared_name,
 };
-use klamm_cdc::{SnapshotMode, alterations, coverage};
+use klamm_cdc::{SnapshotMode, alterations, coverage, generated, show_notice};
 use klamm_cdc_mysql_schema::{Columns, Error, Mapping, RowDecoder, Table, TableMap, TableName};
 use std::sync::Arc;
 
@@ -33,6 +33,11 @@ pub struct Layout {
 pub struct Target {
     pub table: Arc<klamm_cdc::Table>,
     pub decoder: RowDecoder,
+}
+
+/// The subject of the notice about a table's columns.
+pub(super) fn omissions_subject(name: &TableName) -> String {
+    format!("columns of {name}")
 }
 
 impl Definitions {
@@ -63,19 +68,31 @@ impl Definitions {
 
         let columns = Columns::new(definition, &Mapping::of(config), &|column| wanted.contains(&column))
             .map_err(|error| Failure::in_table(name, error))?;
+        let inputs = definition.columns.iter().map(|column| column.inputs.clone()).enumerate();
         let table = klamm_cdc::Table {
             name: shared,
             columns: columns.fields().to_vec(),
             key,
             lengths: columns.lengths(),
             relaxed: Vec::new(),
-            inputs: Vec::new(),
+            inputs: inputs.filter(|(_, names)| !names.is_empty()).collect(),
+            is_partition: false,
             stamp: self.state.captures.get(name).and_then(|capture| capture.columns.stamp(definition)),
         };
+
+        let omitted = self.withheld(name, definition)?.into_iter().map(String::as_str);
+        let omitted = Vec::from_iter(omitted.filter(|column| wanted.contains(column)));
+        show_notice(&self.remarks, &omissions_subject(name), generated::notice(&table.name, &omitted, ""));
 
         let layout = Arc::new(Layout { definition: definition.clone(), columns, table: table.into() });
         self.layouts.insert(name.clone(), layout.clone());
         Ok(layout)
+    }
+
+    /// The generated columns that its records lack.
+    pub(super) fn withheld<'a>(&self, name: &TableName, definition: &'a Table) -> Result<Vec<&'a String>> {
+        let columns = definition.columns.iter().map(|column| (&column.name, &column.inputs));
+        Ok(generated::withheld(&self.server.config, &shared_name(name), columns)?)
     }
 
     fn target(&mut self, map: &TableMap, definition: &Arc<Table>) -> Result<Option<Target>> {

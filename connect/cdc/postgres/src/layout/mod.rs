@@ -14,8 +14,8 @@ use crate::{
     settings::{self, ON_MISFIT},
     types::{self, Codec, TypeOptions},
 };
-use klamm_cdc::{Config, Table, TableName, settings::CONTEXT_HEADERS};
-use klamm_connect_api::{Error, Notice, Remarks, Result};
+use klamm_cdc::{Config, Table, TableName, generated, settings::CONTEXT_HEADERS};
+use klamm_connect_api::{Error, Remarks, Result};
 use klamm_connect_core::{Field, Value, carried::UNKNOWN_TYPE, evolution::Stamp};
 use std::{
     collections::{BTreeSet, HashMap},
@@ -76,6 +76,7 @@ impl Layout {
             key: Vec::new(),
             relaxed: Vec::new(),
             inputs: Vec::new(),
+            is_partition: sources.definition.ancestors.as_ref().is_some_and(|names| !names.is_empty()),
             stamp: sources.stamp.clone(),
         };
         let mut columns = Vec::new();
@@ -179,10 +180,7 @@ impl Sources<'_> {
         let is_withheld = is_revealing && !config.has_custom_key(table, std::slice::from_ref(column));
 
         if is_withheld && is_key {
-            return Err(Error::Fatal(format!(
-                "the key of {table} has the column {column}, which is computed from a hidden one. To publish it, name \
-                 it in message.key.columns. Or name another key there, and add it to column.exclude.list"
-            )));
+            return Err(generated::refuse_key(table, column).into());
         }
         Ok(is_withheld)
     }
@@ -243,12 +241,7 @@ fn report_omissions(
         }
     }
 
-    let notice = (!omitted.is_empty()).then(|| Notice {
-        problem: format!("records of {name} lack these generated columns: {}", omitted.join(", ")),
-        remedy: "The source leaves out one that is computed from a hidden column, or that the publication does not \
-                 list, and all if extended.headers.enabled is false. Add them to column.exclude.list."
-            .to_owned(),
-    });
-    context.report(&omissions_subject(relation.oid), notice);
+    let which = ", or that the publication does not list, and all if extended.headers.enabled is false";
+    context.report(&omissions_subject(relation.oid), generated::notice(&name, &omitted, which));
     Ok(())
 }

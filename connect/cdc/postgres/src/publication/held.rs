@@ -1,12 +1,9 @@
-//! Holds back a table without an identity that only a pattern matches, if capturing it could do harm.
-//!
-//! Such a table is often left by `CREATE TABLE AS`. It escapes the masks of its origin, and no catalog tells where its
-//! values come from. The sinks of a running pipeline may also stop for its topic.
+//! Holds back a table without an identity that f4136dd8 has left out, and that only a pattern matches. The sinks of a
+//! running pipeline could stop for its topic.
 
 use super::{Gap, Survey};
 use crate::catalog::TableSummary;
-use klamm_cdc::{Config, TableName, settings::TABLE_LISTS};
-use klamm_connect_core::Problem;
+use klamm_cdc::Config;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -24,14 +21,14 @@ impl Held {
         Self { left_out: Some(BTreeMap::new()) }
     }
 
-    /// Gives those tables another gap than [`Gap::InsertsOnly`]. `is_eligible` is false for a table that stays
+    /// Gives those tables [`Gap::LeftOut`]. `is_eligible` is false for a table that stays
     /// uncaptured anyway, and needs another remedy.
     pub fn review(
         &mut self,
         config: &Config,
         Survey { tables, plan, .. }: &mut Survey,
         is_eligible: impl Fn(&TableSummary) -> bool,
-    ) -> Result<(), Problem> {
+    ) {
         let is_upgrade = self.left_out.is_none();
         let mut left_out = self.left_out.clone().unwrap_or_default();
 
@@ -44,31 +41,12 @@ impl Held {
                 left_out.retain(|known, oid| !is_same(known, *oid));
             } else if is_eligible(table) {
                 left_out.extend(is_upgrade.then(|| (name.to_string(), table.oid)));
-                if Self::may_show_hidden(config, &name)? {
-                    *gap = Gap::MayShowHidden;
-                } else if left_out.iter().any(|(known, oid)| is_same(known, *oid)) {
+                if left_out.iter().any(|(known, oid)| is_same(known, *oid)) {
                     *gap = Gap::LeftOut;
                 }
             }
         }
 
         self.left_out = Some(left_out);
-        Ok(())
-    }
-
-    /// True if the connector hides any column, and nobody has asked for this table by name.
-    ///
-    /// Such an outbox is an error. Its events are deleted at once, so no later snapshot would have them.
-    pub fn may_show_hidden(config: &Config, table: &TableName) -> Result<bool, Problem> {
-        let may_show = config.hides_any_column() && !config.names_table(table);
-        if may_show && config.is_routed(table)? {
-            let list = TABLE_LISTS[0].name;
-            let message = format!(
-                "the outbox {table} has no key, only a pattern matches it, and it could have values of the columns \
-                 that the connector hides. Name it in {list}, or exclude it."
-            );
-            return Err(Problem::error(list, message));
-        }
-        Ok(may_show)
     }
 }

@@ -23,7 +23,7 @@ use crate::{
 use klamm_cdc::{
     Config, ListedTable, TableName,
     coverage::{self, Inventory},
-    plain_entry,
+    held::name_or_exclude,
     settings::SKIPPED,
 };
 use klamm_connect_api::{Error, Notice, Result};
@@ -244,7 +244,13 @@ impl Survey {
     pub fn listed(&self, table: &TableSummary, settings: &Settings) -> ListedTable {
         let is_insert_only = self.publication.is_managed && !table.has_identity;
         let is_filtered = table.has_row_filter || self.publication.lacks_operations(settings);
-        ListedTable { is_filtered, is_insert_only, ..ListedTable::new(table.table_name(), table.has_key) }
+        ListedTable {
+            is_filtered,
+            is_insert_only,
+            is_partition: table.parent.is_some(),
+            columns: table.columns.clone(),
+            ..ListedTable::new(table.table_name(), table.has_key)
+        }
     }
 
     pub fn inventory(&self) -> Inventory {
@@ -316,15 +322,6 @@ impl Survey {
                 ),
             )
         };
-        let name_or_exclude = || {
-            let names =
-                Vec::from_iter(shown.iter().map(|table| plain_entry(&table.table_name().to_string())));
-            format!(
-                "To capture all its columns, add {} to table.include.list. A new list must also match your other \
-                 tables, and replaces table.exclude.list. If you do not need it, leave it out with either list.",
-                names.join(",")
-            )
-        };
         let (cause, remedy) = match gap {
             Gap::Unpublished => (
                 "it is not in the publication",
@@ -335,12 +332,7 @@ impl Survey {
             }
             Gap::LeftOut => (
                 "it has no key, only a pattern matches it, and the connector left it out before its upgrade",
-                name_or_exclude(),
-            ),
-            Gap::MayShowHidden => (
-                "it has no key, only a pattern matches it, and it could have values of the columns that the \
-                 connector hides",
-                name_or_exclude(),
+                name_or_exclude(shown.iter().map(|table| table.table_name())),
             ),
             Gap::RefusesUpdates => ("it is published without a replica identity", give_key()),
             Gap::WeakKey => (

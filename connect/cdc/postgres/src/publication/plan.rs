@@ -13,9 +13,8 @@ pub enum Gap {
     NoIdentity,
     /// It has no identity, but [`Inserts`](super::Inserts) can publish it.
     InsertsOnly,
-    /// These two are [held back](super::Held).
+    /// It is [held back](super::Held).
     LeftOut,
-    MayShowHidden,
     Unlogged,
     UnderPartitions,
     UnderRoot,
@@ -25,12 +24,11 @@ pub enum Gap {
 }
 
 impl Gap {
-    pub const ALL: [Self; 11] = [
+    pub const ALL: [Self; 10] = [
         Self::Unpublished,
         Self::NoIdentity,
         Self::InsertsOnly,
         Self::LeftOut,
-        Self::MayShowHidden,
         Self::Unlogged,
         Self::UnderPartitions,
         Self::UnderRoot,
@@ -41,7 +39,7 @@ impl Gap {
 
     /// True if the table is not sent, although the publication for inserts may have it.
     pub fn stops_inserts(self) -> bool {
-        matches!(self, Self::NoIdentity | Self::LeftOut | Self::MayShowHidden)
+        matches!(self, Self::NoIdentity | Self::LeftOut)
     }
 
     /// False if the stream has the table, although something is wrong with it.

@@ -5,7 +5,7 @@ use crate::{
     catalog::{self, Definition, TableSummary},
     layout::{Layout, Sources},
     pgoutput::{Relation, ReplicaIdentity},
-    publication::{self, Held},
+    publication,
     server::Context,
     visibility::View,
 };
@@ -25,17 +25,6 @@ impl Tables {
             self.observe_absence(oid);
             self.layouts.insert(oid, None);
             return Ok(false);
-        }
-
-        // A publication for all tables sends the rows of a new one before a listing can hold it back.
-        let is_listed = self.listed.get(&name).is_some_and(|(table, _)| table.oid == oid);
-        let has_identity = relation.columns.iter().any(|column| column.is_identity);
-        if self.inserts.has_all_tables
-            && !is_listed
-            && !has_identity
-            && Held::may_show_hidden(&context.config, &name)?
-        {
-            self.inserts.stopped.insert(oid);
         }
 
         self.wait_for_catalog(context).await?;
