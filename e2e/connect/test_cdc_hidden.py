@@ -1,9 +1,12 @@
 """Neither a copy of a table nor a generated column of MySQL publishes a hidden value."""
 
+import json
+
 import pytest
 from cdc.connectors import failure, qualified, stored_offsets, wait_until_healthy
 from harness import eventually
-from test_cdc_keyless import Replicas
+from test_carried_values import TRANSFORMS, UNWRAP
+from test_cdc_keyless import MASK_FIELD, Replicas
 
 USERS = "create table users (id int primary key, ssn varchar(20), a int, b int, c int)"
 
@@ -27,19 +30,27 @@ def with_users(tmp_path, cluster, kind):
     return replicas
 
 
+def backup(replicas, name, origin="users"):
+    like = f"(like {origin} including all)" if replicas.database.kind == "postgres" else f"like {origin}"
+    return f"create table {name} {like}", f"insert into {name} select * from {origin}"
+
+
+def changes(replicas, table):
+    events = [json.loads(record.value()) for record in replicas.cluster.consume(replicas.topic(table)) if record.value()]
+    return [(event["op"], (event["after"] or event["before"])["id"]) for event in events]
+
+
 @pytest.mark.parametrize("kind", ["postgres", "mariadb"])
 def test_copies_are_held_back_until_they_are_named(tmp_path, cluster, kind):
     replicas = with_users(tmp_path, cluster, kind)
-    like = "create table {} like users"
     if kind == "postgres":
-        like = "create table {} (like users including all)"
         replicas.run("create publication dbz_publication for all tables")
-    replicas.run(like.format("old"), "insert into old select * from users", "alter table users add d int")
+    replicas.run(*backup(replicas, "old"), "alter table users add d int")
     replicas.start()
     replicas.wait_until_equal("users", "id")
 
     replicas.run("create table export as select id, concat(ssn, '!') as tax_id from users")
-    replicas.run(like.format("backup"), "insert into backup select * from users")
+    replicas.run(*backup(replicas, "backup"))
     replicas.run("create table orders (id int primary key, ssn varchar(20))", "insert into orders values (1, 'open')")
     replicas.wait_until_equal("orders", "id, ssn")
     replicas.wait_for_notice("one of 3 such tables")
@@ -74,6 +85,46 @@ def test_a_new_table_that_gets_its_key_later_arrives_whole(tmp_path, cluster, ki
     replicas.run("alter table tags add primary key (n)", "insert into tags values (3)")
     replicas.wait_until_equal("tags", "n")
     wait_until_healthy(replicas.worker)
+
+
+@pytest.mark.parametrize(("kind", "mode"), [("postgres", "initial"), ("mariadb", "no_data")])
+def test_migrations_while_the_connector_is_down_reveal_nothing_and_lose_nothing(tmp_path, cluster, kind, mode):
+    replicas = with_users(tmp_path, cluster, kind)
+    replicas.source["snapshot.mode"] = mode
+    replicas.sinks.clear()
+    if kind == "postgres":
+        replicas.run("create publication dbz_publication for all tables")
+    replicas.start()
+    eventually("it streams", lambda: "INITIAL" not in str(stored_offsets(replicas.worker) or "INITIAL"))
+    replicas.worker.stop()
+
+    replicas.run(*backup(replicas, "backup"), *backup(replicas, "cleaned"), "alter table cleaned drop ssn")
+    replicas.run("insert into cleaned (id) values (2)", "delete from cleaned where id = 1", "alter table users drop ssn")
+    replicas.run("create table jobs (id int primary key)", "insert into jobs values (1)", "delete from jobs")
+    replicas.run("create table tags (id int not null)", "insert into tags values (2)")
+    replicas.run("alter table tags add primary key (id)", "insert into items values (2)")
+    replicas.start()
+
+    eventually("the stream has passed", lambda: ("c", 2) in changes(replicas, "items"))
+    for table in ("tags", "cleaned"):
+        eventually(f"{table} arrives", lambda table=table: ("r", 2) in changes(replicas, table))
+    assert changes(replicas, "jobs") == [("c", 1), ("d", 1)]
+    assert "secret" not in published(replicas, "backup", "cleaned")
+
+
+def test_a_copy_escapes_no_smt_that_has_a_predicate(tmp_path, cluster):
+    replicas = with_users(tmp_path, cluster, "postgres")
+    del replicas.source["column.mask.with.3.chars"]
+    replicas.source |= UNWRAP | MASK_FIELD | {"transforms.mask.fields": "ssn", "transforms.mask.predicate": "p"}
+    replicas.source |= {"predicates": "p", "predicates.p.type": f"{TRANSFORMS}predicates.TopicNameMatches"}
+    replicas.source["predicates.p.pattern"] = replicas.topic("users")
+    replicas.sinks.clear()
+    replicas.run(*backup(replicas, "backup"))
+    replicas.start()
+
+    eventually("the snapshot has ended", lambda: cluster.consume(replicas.topic("users")))
+    replicas.wait_for_notice("looks like a copy of public.users")
+    assert "secret" not in published(replicas, "users", "backup")
 
 
 def test_new_partitions_without_a_key_are_no_copies(tmp_path, cluster):

@@ -172,9 +172,14 @@ pub struct HiddenFields {
 impl HiddenFields {
     #[must_use]
     pub fn of(connector: &Settings) -> Self {
+        Self::of_transforms(connector, connector.list(&TRANSFORMS))
+    }
+
+    #[must_use]
+    pub fn of_transforms(connector: &Settings, transforms: Vec<&str>) -> Self {
         let mut hidden = Self::default();
 
-        for transform in connector.list(&TRANSFORMS) {
+        for transform in transforms {
             let own = |name: &str| connector.0.get(&format!("transforms.{transform}.{name}"));
             let is = |kind: &str| own("type").is_some_and(|class| class.contains(kind));
 

@@ -58,11 +58,7 @@ pub struct Restored {
 impl Restored {
     pub fn held_tables(&self, config: &Arc<Config>) -> Result<HeldTables> {
         let sent = self.snapshots.iter().flat_map(|snapshots| snapshots.tables().iter());
-        HeldTables::restore(
-            config.clone(),
-            self.held.as_deref(),
-            sent.map(|table| table.name.clone()).collect(),
-        )
+        HeldTables::restore(config.clone(), self.held.as_deref(), sent.map(|table| table.name.clone()))
     }
 }
 

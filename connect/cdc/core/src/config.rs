@@ -230,25 +230,40 @@ impl Config {
     }
 
     fn reaches_router(&self, table: &TableName, may_be_renamed: bool) -> Result<bool, Problem> {
-        let text = |name: String| self.settings.0.get(&name).map_or("", |value| value.trim());
-
         for (place, transform) in self.settings.list(&common::TRANSFORMS).into_iter().enumerate() {
-            let own = |name: &str| text(format!("transforms.{transform}.{name}"));
-            if !own("type").ends_with("EventRouter") {
-                continue;
-            }
-
-            let pattern = text(format!("predicates.{}.pattern", own("predicate")));
-            if pattern.is_empty() || (may_be_renamed && place > 0) {
-                return Ok(true);
-            }
-            let matches =
-                patterns("predicates", &pattern.replace(',', "\\,"))?.matches(&table_topic(self, table))?;
-            if matches != own("negate").eq_ignore_ascii_case("true") {
+            if self.text(&format!("transforms.{transform}.type")).ends_with("EventRouter")
+                && ((may_be_renamed && place > 0) || self.applies(transform, table)?)
+            {
                 return Ok(true);
             }
         }
         Ok(false)
+    }
+
+    /// The fields that SMTs hide in the table's records, provided that no earlier transform changes their topic.
+    pub(crate) fn hidden_fields(&self, table: &TableName) -> Result<common::HiddenFields, Problem> {
+        let mut transforms = Vec::new();
+        for transform in self.settings.list(&common::TRANSFORMS) {
+            transforms.extend(self.applies(transform, table)?.then_some(transform));
+        }
+        Ok(common::HiddenFields::of_transforms(&self.settings, transforms))
+    }
+
+    /// False if the predicate of the transform leaves out the table's topic.
+    fn applies(&self, transform: &str, table: &TableName) -> Result<bool, Problem> {
+        let own = |name: &str| self.text(&format!("transforms.{transform}.{name}"));
+        let pattern = self.text(&format!("predicates.{}.pattern", own("predicate")));
+        if pattern.is_empty() {
+            return Ok(true);
+        }
+
+        let matches =
+            patterns("predicates", &pattern.replace(',', "\\,"))?.matches(&table_topic(self, table))?;
+        Ok(matches != own("negate").eq_ignore_ascii_case("true"))
+    }
+
+    fn text(&self, setting: &str) -> &str {
+        self.settings.0.get(setting).map_or("", |value| value.trim())
     }
 
     /// True if DDL that changes the table's rows starts a resync.

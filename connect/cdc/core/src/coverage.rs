@@ -198,29 +198,20 @@ pub fn check_alias<'a>(
     columns.try_for_each(|column| check_former_name(config, table, column, &format!("{alias}.{column}")))
 }
 
-/// True if a column would publish what the settings hide under the name `hidden`, which includes a table.
-pub(crate) fn exposes(
-    config: &Config,
-    table: &TableName,
-    column: &str,
-    hidden: &str,
-) -> Result<bool, Problem> {
-    Ok(config.visible_length(hidden)? < config.visible_length(&format!("{table}.{column}"))?
-        && config.filter.has_column(table, column)?)
-}
-
-/// Fails if the column [`exposes`] `hidden`.
+/// Fails if a column would publish what the settings hide under the name `hidden`, which includes a table.
 pub(crate) fn check_former_name(
     config: &Config,
     table: &TableName,
     column: &str,
     hidden: &str,
 ) -> Result<(), Problem> {
-    if !exposes(config, table, column, hidden)? {
+    let exposed = format!("{table}.{column}");
+    if config.visible_length(hidden)? >= config.visible_length(&exposed)?
+        || !config.filter.has_column(table, column)?
+    {
         return Ok(());
     }
 
-    let exposed = format!("{table}.{column}");
     let setting = if config.filter.excludes_column(hidden)? { COLUMN_LISTS[1].name } else { "column.mask" };
     let message = format!(
         "{hidden} is hidden, but a rename, a copy or partitioning would publish it as {exposed}. Make the pattern \

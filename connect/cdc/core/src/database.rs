@@ -144,6 +144,8 @@ pub struct ListedTable {
     pub columns: Vec<String>,
     /// True on proof that the stream has had all its changes since it was created, so that it needs no snapshot.
     pub is_streamed_whole: bool,
+    /// It was held back while it changed, so it needs a snapshot whatever `snapshot.mode` says.
+    pub has_missed_changes: bool,
     /// Why it has this identity, if its topic may have older rows.
     pub cause: Option<String>,
     /// Set if it has taken the name of another table. It differs for each table that does so.
@@ -168,6 +170,7 @@ impl ListedTable {
             columns: Vec::new(),
             identity: String::new(),
             is_streamed_whole: false,
+            has_missed_changes: false,
             cause: None,
             successor: None,
             foreign_keys: 0,

@@ -118,6 +118,15 @@ impl Resyncs {
             return Ok(self.begin(table, id, "it was requested".to_owned(), is_continuous));
         }
         let is_resyncing = is_pending && last_id.is_some();
+        // Otherwise it gets the snapshot of a new table.
+        if table.has_missed_changes && (known.is_some() || !is_wanted) {
+            return Ok(self.begin(
+                table,
+                uuid::Uuid::new_v4().to_string(),
+                alterations::RETURNED.to_owned(),
+                false,
+            ));
+        }
         if !is_wanted && !is_resyncing {
             return Ok(Demand::Nothing);
         }

@@ -65,7 +65,8 @@ pub fn fit_parts(
             let remedy = remedy(settings, connector, &table.name, record);
             return Err(format!(
                 "the source's table now has a key and sends all rows again, which would double them. Give the sink \
-                 pk.mode=record_key and insert.mode=upsert. Then: {remedy}"
+                 pk.mode=record_key and insert.mode=upsert. Then take these steps for this table, and for each other \
+                 that the sink writes without a key: {remedy}"
             ));
         } else if lacks_number && !is_keyed {
             parts.insert(0, layout::position_part());
