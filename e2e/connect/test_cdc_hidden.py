@@ -36,7 +36,8 @@ def backup(replicas, name, origin="users"):
 
 
 def changes(replicas, table):
-    events = [json.loads(record.value()) for record in replicas.cluster.consume(replicas.topic(table)) if record.value()]
+    records = replicas.cluster.consume(replicas.topic(table))
+    events = [json.loads(record.value()) for record in records if record.value()]
     return [(event["op"], (event["after"] or event["before"])["id"]) for event in events]
 
 
@@ -99,7 +100,8 @@ def test_migrations_while_the_connector_is_down_reveal_nothing_and_lose_nothing(
     replicas.worker.stop()
 
     replicas.run(*backup(replicas, "backup"), *backup(replicas, "cleaned"), "alter table cleaned drop ssn")
-    replicas.run("insert into cleaned (id) values (2)", "delete from cleaned where id = 1", "alter table users drop ssn")
+    replicas.run("insert into cleaned (id) values (2)", "delete from cleaned where id = 1")
+    replicas.run("alter table users drop ssn")
     replicas.run("create table jobs (id int primary key)", "insert into jobs values (1)", "delete from jobs")
     replicas.run("create table tags (id int not null)", "insert into tags values (2)")
     replicas.run("alter table tags add primary key (id)", "insert into items values (2)")

@@ -206,7 +206,8 @@ pub const SUITES: &[Suite] = &[
         directories: &["connect/cdc/"],
         commands: &[
             "cargo xtask connectors -k 'test_cdc and not test_cdc_keyless and not test_cdc_generated \
-                     or generated_columns_arrive or keyed_copies_get_each_row_once'",
+                     and not test_cdc_hidden or generated_columns_arrive or keyed_copies_get_each_row_once \
+                     or reveal_nothing_and_lose_nothing'",
         ],
         ..SLICE
     },
