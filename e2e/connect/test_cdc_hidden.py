@@ -114,19 +114,40 @@ def test_migrations_while_the_connector_is_down_reveal_nothing_and_lose_nothing(
     assert "secret" not in published(replicas, "backup", "cleaned")
 
 
-def test_a_copy_escapes_no_smt_that_has_a_predicate(tmp_path, cluster):
+@pytest.mark.parametrize("earlier", ["", "route,", "rename,"])
+def test_a_copy_escapes_no_smt_that_has_a_predicate(tmp_path, cluster, earlier):
     replicas = with_users(tmp_path, cluster, "postgres")
     del replicas.source["column.mask.with.3.chars"]
     replicas.source |= UNWRAP | MASK_FIELD | {"transforms.mask.fields": "ssn", "transforms.mask.predicate": "p"}
     replicas.source |= {"predicates": "p", "predicates.p.type": f"{TRANSFORMS}predicates.TopicNameMatches"}
-    replicas.source["predicates.p.pattern"] = replicas.topic("users")
+    replicas.source |= {"transforms": f"unwrap,{earlier}mask", "transforms.route.type": f"{TRANSFORMS}RegexRouter"}
+    replicas.source |= {"transforms.route.regex": "(.*)", "transforms.route.replacement": "$1.routed"}
+    replicas.source |= {"transforms.rename.type": f"{TRANSFORMS}ReplaceField$Value", "transforms.rename.renames": "a:x"}
+    suffix = ".routed" if earlier == "route," else ""
+    replicas.source["predicates.p.pattern"] = replicas.topic(f"users{suffix}")
     replicas.sinks.clear()
-    replicas.run(*backup(replicas, "backup"))
     replicas.start()
+    eventually("the snapshot has ended", lambda: cluster.consume(replicas.topic(f"users{suffix}")))
 
-    eventually("the snapshot has ended", lambda: cluster.consume(replicas.topic("users")))
+    replicas.run(*backup(replicas, "backup"))
     replicas.wait_for_notice("looks like a copy of public.users")
-    assert "secret" not in published(replicas, "users", "backup")
+    assert "secret" not in published(replicas, f"users{suffix}", f"backup{suffix}")
+
+
+def test_an_origin_is_known_under_its_new_name(tmp_path, cluster):
+    replicas = with_users(tmp_path, cluster, "mariadb")
+    replicas.source["column.mask.with.3.chars"] = "test.users.ssn,test.people.ssn"
+    replicas.start()
+    replicas.wait_until_equal("users", "id")
+    replicas.run("rename table users to people")
+    replicas.wait_until_equal("people", "id")
+    replicas.worker.stop()
+
+    replicas.source["column.mask.with.3.chars"] = "test.people.ssn"
+    replicas.start()
+    replicas.run(*backup(replicas, "backup", "people"))
+    replicas.wait_for_notice("looks like a copy of test.people")
+    assert "secret" not in published(replicas, "backup")
 
 
 def test_new_partitions_without_a_key_are_no_copies(tmp_path, cluster):

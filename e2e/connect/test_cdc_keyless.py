@@ -152,6 +152,20 @@ def test_a_table_gets_its_key_later_under_avro(replicas, key):
     klamm("connect", "verify", "source", "--url", replicas.worker.url)
 
 
+def test_a_table_that_gets_its_key_while_the_source_is_down_keeps_no_older_insert(replicas):
+    replicas.run("create table log (n int not null, note text)", "insert into log values (1), (2)")
+    replicas.start()
+    replicas.wait_until_equal("log", "n, note")
+    replicas.worker.stop()
+
+    # The stream has only the inserts.
+    replicas.run("alter table log add primary key (n)", "insert into log values (3, 'old'), (4, 'deleted')")
+    replicas.run("update log set note = 'new' where n = 3", "delete from log where n in (1, 4)")
+    replicas.worker.start()
+    replicas.wait_until_equal("log", "n, note")
+    wait_until_healthy(replicas.worker)
+
+
 @pytest.mark.parametrize("cause", ["compacted", "ValueToKey"])
 def test_a_table_that_cannot_be_delivered_stops_alone(replicas, cause):
     if cause == "compacted":

@@ -202,6 +202,11 @@ impl HiddenFields {
     }
 
     #[must_use]
+    pub fn has(&self, field: &str) -> bool {
+        self.names.iter().any(|name| name == field)
+    }
+
+    #[must_use]
     pub fn may_have(&self, field: &str) -> bool {
         self.names.iter().any(|name| self.has_renames || name == field)
     }

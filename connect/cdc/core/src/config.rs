@@ -232,7 +232,7 @@ impl Config {
     fn reaches_router(&self, table: &TableName, may_be_renamed: bool) -> Result<bool, Problem> {
         for (place, transform) in self.settings.list(&common::TRANSFORMS).into_iter().enumerate() {
             if self.text(&format!("transforms.{transform}.type")).ends_with("EventRouter")
-                && ((may_be_renamed && place > 0) || self.applies(transform, table)?)
+                && ((may_be_renamed && place > 0) || self.matches_predicate(transform, table)? != Some(false))
             {
                 return Ok(true);
             }
@@ -240,26 +240,36 @@ impl Config {
         Ok(false)
     }
 
-    /// The fields that SMTs hide in the table's records, provided that no earlier transform changes their topic.
-    pub(crate) fn hidden_fields(&self, table: &TableName) -> Result<common::HiddenFields, Problem> {
+    /// The fields that SMTs hide in the table's records. Behind a router, the topic that a predicate sees is unknown,
+    /// and its SMT counts as `if_unknown`.
+    pub(crate) fn hidden_fields(
+        &self,
+        table: &TableName,
+        if_unknown: bool,
+    ) -> Result<common::HiddenFields, Problem> {
         let mut transforms = Vec::new();
+        let mut is_rerouted = false;
+
         for transform in self.settings.list(&common::TRANSFORMS) {
-            transforms.extend(self.applies(transform, table)?.then_some(transform));
+            let applies = self.matches_predicate(transform, table)?;
+            let applies = applies.is_none_or(|matches| if is_rerouted { if_unknown } else { matches });
+            transforms.extend(applies.then_some(transform));
+            is_rerouted |= applies && self.text(&format!("transforms.{transform}.type")).ends_with("Router");
         }
         Ok(common::HiddenFields::of_transforms(&self.settings, transforms))
     }
 
-    /// False if the predicate of the transform leaves out the table's topic.
-    fn applies(&self, transform: &str, table: &TableName) -> Result<bool, Problem> {
+    /// Returns `None` if the transform has no predicate on topics.
+    fn matches_predicate(&self, transform: &str, table: &TableName) -> Result<Option<bool>, Problem> {
         let own = |name: &str| self.text(&format!("transforms.{transform}.{name}"));
         let pattern = self.text(&format!("predicates.{}.pattern", own("predicate")));
         if pattern.is_empty() {
-            return Ok(true);
+            return Ok(None);
         }
 
         let matches =
             patterns("predicates", &pattern.replace(',', "\\,"))?.matches(&table_topic(self, table))?;
-        Ok(matches != own("negate").eq_ignore_ascii_case("true"))
+        Ok(Some(matches != own("negate").eq_ignore_ascii_case("true")))
     }
 
     fn text(&self, setting: &str) -> &str {

@@ -96,16 +96,16 @@ impl Snapshots {
             return Ok(ChunkRead::Later(changed(name)));
         };
 
+        let behind =
+            |cause| ChunkRead::Later(waiting(name, cause, "It continues when the connector has caught up."));
+
         let attempt = async {
+            if !self.lacks_stream && tables.is_joining(table.oid) {
+                return Ok(behind("the stream has not reached the publication of its updates"));
+            }
             if !self.lacks_stream && !tables.holds(name, table.oid) {
                 self.mark_successor(context, tables, &table, identity).await?;
-
-                let cause = "the stream has not passed the former table of that name";
-                return Ok(ChunkRead::Later(waiting(
-                    name,
-                    cause,
-                    "It continues when the connector has caught up.",
-                )));
+                return Ok(behind("the stream has not passed the former table of that name"));
             }
             self.successor = None;
 

@@ -61,6 +61,10 @@ struct Remembered {
     /// otherwise confirm rows with former keys.
     #[serde(skip_serializing_if = "Option::is_none")]
     due: Option<(u64, String)>,
+    /// Before this LSN the stream can have its inserts without their updates and deletes. They would overwrite the
+    /// newer rows of a snapshot, which therefore waits.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    joined: Option<u64>,
     /// Its membership in the publication at the last listing that had it.
     membership: Option<u32>,
     /// Its membership before `pg_upgrade` gave it another. It stays in the identity.
@@ -265,6 +269,7 @@ impl Tables {
             let name = table.table_name();
             self.observe_name(table.oid, &name);
             self.observe_partitions(table.oid, plan.attached.remove(&index).unwrap_or_default());
+            let former = self.remembered[&table.oid].membership;
             if self.observe_membership(table.oid, membership) && self.holds(&name, table.oid) {
                 alterations::report_missed_deletes(
                     &context.config,
@@ -274,6 +279,9 @@ impl Tables {
                 );
             }
             self.observe_key(table.oid, table.has_key);
+            if former != Some(membership) && table.has_identity {
+                self.observe_joining(context, table, former.is_some()).await?;
+            }
 
             // Otherwise its snapshot claims the name, behind the last change of the former table.
             if self.holders.get(&name).is_none() || !context.config.may_repeat(&name)? {
@@ -351,11 +359,41 @@ impl Tables {
         Ok((survey, born_published))
     }
 
+    /// Takes a table that has joined the publication of all changes.
+    async fn observe_joining(
+        &mut self,
+        context: &mut Context,
+        table: &TableSummary,
+        was_sent: bool,
+    ) -> Result<()> {
+        let may_have_inserts = self.inserts.is_streamed && (was_sent || self.inserts.has_all_tables);
+        if !may_have_inserts || !context.config.may_repeat(&table.table_name())? {
+            return Ok(());
+        }
+
+        let lsn = View::take(&mut context.connection).await?.flushed.0;
+        let known = self.remembered.entry(table.oid).or_default();
+        known.joined = Some(lsn);
+        // In the resync that begins now, such an insert would confirm a row that was deleted since.
+        if let Some(cause) = known.cause.clone().filter(|_| was_sent) {
+            known.due = Some((lsn, cause));
+        }
+        Ok(())
+    }
+
+    /// True while the table's snapshot must wait for the stream.
+    pub fn is_joining(&self, oid: u32) -> bool {
+        self.remembered.get(&oid).is_some_and(|known| known.joined.is_some())
+    }
+
     /// Returns the listed tables whose resync can begin at this position of the stream.
     pub fn renew_due(&mut self, position: Lsn) -> Vec<TableName> {
         let mut names = Vec::new();
 
         for (oid, known) in &mut self.remembered {
+            if known.joined.take_if(|lsn| *lsn <= position.0).is_some() {
+                self.encoded = None;
+            }
             if let Some((_, cause)) = known.due.take_if(|(lsn, _)| *lsn <= position.0) {
                 known.renew(cause);
                 self.encoded = None;

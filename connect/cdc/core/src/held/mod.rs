@@ -271,15 +271,13 @@ impl HeldTables {
         let cleared = self.cleared.get(name);
         // A copy stays one, however it has changed since.
         let recorded = self.held.get(name).and_then(|hold| match &hold.cause {
-            Cause::Resembles(hidden) => Some(hidden.clone()),
+            Cause::Resembles(hidden) => Some(hidden),
             Cause::NoKey => None,
         });
 
-        for hidden in recorded.into_iter().chain(self.origins.resembling(columns)) {
-            let is_new = cleared.is_none_or(|clearance| !clearance.columns.contains(&hidden.column));
-            if is_new && columns.contains(&hidden.column) && hidden.is_exposed_by(&self.config, name)? {
-                return Ok(Some(Cause::Resembles(hidden)));
-            }
+        let is_new = |column: &String| cleared.is_none_or(|clearance| !clearance.columns.contains(column));
+        if let Some(hidden) = self.origins.find_exposed(&self.config, (name, columns), recorded, is_new)? {
+            return Ok(Some(Cause::Resembles(hidden)));
         }
 
         let has_key = is_declared || self.config.has_custom_key(name, columns);
