@@ -118,11 +118,13 @@ def test_migrations_while_the_connector_is_down_reveal_nothing_and_lose_nothing(
 def test_a_copy_escapes_no_smt_that_has_a_predicate(tmp_path, cluster, earlier):
     replicas = with_users(tmp_path, cluster, "postgres")
     del replicas.source["column.mask.with.3.chars"]
-    replicas.source |= UNWRAP | MASK_FIELD | {"transforms.mask.fields": "ssn", "transforms.mask.predicate": "p"}
+    replicas.source |= UNWRAP | MASK_FIELD | {"transforms.mask.predicate": "p"}
+    replicas.source["transforms.mask.fields"] = "tax" if earlier == "rename," else "ssn"
     replicas.source |= {"predicates": "p", "predicates.p.type": f"{TRANSFORMS}predicates.TopicNameMatches"}
     replicas.source |= {"transforms": f"unwrap,{earlier}mask", "transforms.route.type": f"{TRANSFORMS}RegexRouter"}
     replicas.source |= {"transforms.route.regex": "(.*)", "transforms.route.replacement": "$1.routed"}
-    replicas.source |= {"transforms.rename.type": f"{TRANSFORMS}ReplaceField$Value", "transforms.rename.renames": "a:x"}
+    replicas.source |= {"transforms.rename.type": f"{TRANSFORMS}ReplaceField$Value"}
+    replicas.source["transforms.rename.renames"] = "ssn:tax"
     suffix = ".routed" if earlier == "route," else ""
     replicas.source["predicates.p.pattern"] = replicas.topic(f"users{suffix}")
     replicas.sinks.clear()

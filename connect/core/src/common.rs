@@ -172,18 +172,19 @@ pub struct HiddenFields {
 impl HiddenFields {
     #[must_use]
     pub fn of(connector: &Settings) -> Self {
-        Self::of_transforms(connector, connector.list(&TRANSFORMS))
+        Self::of_transforms(connector, &connector.list(&TRANSFORMS))
     }
 
+    /// Only the fields of these SMTs count, but the renames of all.
     #[must_use]
-    pub fn of_transforms(connector: &Settings, transforms: Vec<&str>) -> Self {
+    pub fn of_transforms(connector: &Settings, hiding: &[&str]) -> Self {
         let mut hidden = Self::default();
 
-        for transform in transforms {
+        for transform in connector.list(&TRANSFORMS) {
             let own = |name: &str| connector.0.get(&format!("transforms.{transform}.{name}"));
             let is = |kind: &str| own("type").is_some_and(|class| class.contains(kind));
 
-            if is("MaskField") || is("ReplaceField") {
+            if hiding.contains(&transform) && (is("MaskField") || is("ReplaceField")) {
                 let paths =
                     ["fields", "exclude"].into_iter().filter_map(own).flat_map(|list| list.split(','));
                 hidden

@@ -240,13 +240,9 @@ impl Config {
         Ok(false)
     }
 
-    /// The fields that SMTs hide in the table's records. Behind a router, the topic that a predicate sees is unknown,
-    /// and its SMT counts as `if_unknown`.
-    pub(crate) fn hidden_fields(
-        &self,
-        table: &TableName,
-        if_unknown: bool,
-    ) -> Result<common::HiddenFields, Problem> {
+    /// The SMTs that get the table's records. Behind a router, the topic that a predicate sees is unknown, and its SMT
+    /// counts as `if_unknown`.
+    pub(crate) fn transforms_of(&self, table: &TableName, if_unknown: bool) -> Result<Vec<&str>, Problem> {
         let mut transforms = Vec::new();
         let mut is_rerouted = false;
 
@@ -256,11 +252,15 @@ impl Config {
             transforms.extend(applies.then_some(transform));
             is_rerouted |= applies && self.text(&format!("transforms.{transform}.type")).ends_with("Router");
         }
-        Ok(common::HiddenFields::of_transforms(&self.settings, transforms))
+        Ok(transforms)
     }
 
     /// Returns `None` if the transform has no predicate on topics.
-    fn matches_predicate(&self, transform: &str, table: &TableName) -> Result<Option<bool>, Problem> {
+    pub(crate) fn matches_predicate(
+        &self,
+        transform: &str,
+        table: &TableName,
+    ) -> Result<Option<bool>, Problem> {
         let own = |name: &str| self.text(&format!("transforms.{transform}.{name}"));
         let pattern = self.text(&format!("predicates.{}.pattern", own("predicate")));
         if pattern.is_empty() {

@@ -1,7 +1,7 @@
 //! The tables with hidden columns, of which another table can be a copy.
 
 use crate::{Config, TableName};
-use klamm_connect_core::Problem;
+use klamm_connect_core::{Problem, common::HiddenFields};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
@@ -26,10 +26,16 @@ pub struct Origins(Vec<Origin>);
 impl Origins {
     /// Returns true if it has changed.
     pub fn learn(&mut self, config: &Config, name: &TableName, columns: &[String]) -> Result<bool, Problem> {
-        let by_smt = config.hidden_fields(name, true)?;
+        // An SMT without a predicate also gets the records of a copy.
+        let mut transforms = Vec::new();
+        for transform in config.transforms_of(name, true)? {
+            transforms.extend(config.matches_predicate(transform, name)?.map(|_| transform));
+        }
+        let by_smt = HiddenFields::of_transforms(&config.settings, &transforms);
+
         let mut hidden = Vec::new();
         for column in columns {
-            if by_smt.has(column) || config.visible_length(&format!("{name}.{column}"))? < usize::MAX {
+            if by_smt.may_have(column) || config.visible_length(&format!("{name}.{column}"))? < usize::MAX {
                 hidden.push(column.clone());
             }
         }
@@ -68,26 +74,23 @@ impl Origins {
                 continue;
             }
 
-            let shown = visible_length(config, name, column, false)?;
-            for table in tables.iter().filter(|table| shown > 0 && *table != name) {
-                if visible_length(config, table, column, true)? < shown {
+            let transforms = config.transforms_of(name, false)?;
+            let shown = config.visible_length(&format!("{name}.{column}"))?;
+            if shown == 0 || HiddenFields::of_transforms(&config.settings, &transforms).has(column) {
+                continue;
+            }
+
+            for table in tables.iter().filter(|table| *table != name) {
+                let mut escaped = config.transforms_of(table, true)?;
+                escaped.retain(|transform| !transforms.contains(transform));
+
+                if HiddenFields::of_transforms(&config.settings, &escaped).may_have(column)
+                    || config.visible_length(&format!("{table}.{column}"))? < shown
+                {
                     return Ok(Some(HiddenColumn { table: table.clone(), column: column.clone() }));
                 }
             }
         }
         Ok(None)
     }
-}
-
-/// Where it is unknown whether an SMT applies, it hides the column of an origin, and not that of a copy.
-fn visible_length(
-    config: &Config,
-    table: &TableName,
-    column: &str,
-    is_origin: bool,
-) -> Result<usize, Problem> {
-    if config.hidden_fields(table, is_origin)?.has(column) {
-        return Ok(0);
-    }
-    config.visible_length(&format!("{table}.{column}"))
 }

@@ -391,7 +391,11 @@ async fn alter(
         let table = qualified(&table.table_name());
         sql = format!("SET LOCAL lock_timeout = 200; LOCK TABLE {table} IN SHARE ROW EXCLUSIVE MODE; {sql}");
     }
-    attempt(context, &sql).await
+
+    // A snapshot waits for the flushed LSN, which must include this commit.
+    let flush = "SELECT set_config('synchronous_commit', 'local', true) \
+                 WHERE current_setting('synchronous_commit') = 'off'";
+    attempt(context, &format!("{flush}; {sql}")).await
 }
 
 async fn attempt(context: &mut Context, sql: &str) -> Result<bool, Failure> {
