@@ -3,7 +3,7 @@
 use crate::{
     Filter, Profile, TableName,
     filter::patterns,
-    records::{ColumnRules, is_column_rule, public_name, table_topic},
+    records::{ColumnRules, is_column_rule, public_name},
     settings, support,
 };
 use klamm_connect_api::{Position, keys::REREAD};
@@ -159,7 +159,7 @@ impl Config {
         let hides = |name: &&str| crate::coverage::hides_columns(name) || is_column_rule(name);
         let lists =
             self.given_settings().filter(hides).flat_map(|name| [public_name(name), &self.settings.0[name]]);
-        let by_smt = (!common::HiddenFields::of(&self.settings).is_empty()).then_some("transforms");
+        let by_smt = self.settings_of_hiding_transforms().flat_map(|(name, value)| [name.as_str(), value]);
 
         XxHash3_64::oneshot(Vec::from_iter(lists.chain(by_smt)).join("\0").as_bytes())
     }
@@ -210,70 +210,6 @@ impl Config {
     pub fn writer(&self, table: &TableName) -> String {
         let names = [self.connector(), &self.prefix, &table.namespace, &table.table].join("\0");
         format!("{:012x}", XxHash3_64::oneshot(names.as_bytes()) >> 16)
-    }
-
-    /// True unless it is certain that no EventRouter gets the table's records.
-    pub fn is_outbox(&self, table: &TableName) -> Result<bool, Problem> {
-        self.reaches_router(table, true)
-    }
-
-    /// True if an EventRouter gets the table's records, provided that no earlier transform changes their topic.
-    pub fn is_routed(&self, table: &TableName) -> Result<bool, Problem> {
-        self.reaches_router(table, false)
-    }
-
-    #[must_use]
-    pub fn has_router(&self) -> bool {
-        let kind = |name: &&str| self.settings.0.get(&format!("transforms.{name}.type"));
-        let transforms = self.settings.list(&common::TRANSFORMS);
-        transforms.iter().filter_map(kind).any(|kind| kind.trim().ends_with("EventRouter"))
-    }
-
-    fn reaches_router(&self, table: &TableName, may_be_renamed: bool) -> Result<bool, Problem> {
-        for (place, transform) in self.settings.list(&common::TRANSFORMS).into_iter().enumerate() {
-            if self.text(&format!("transforms.{transform}.type")).ends_with("EventRouter")
-                && ((may_be_renamed && place > 0) || self.matches_predicate(transform, table)? != Some(false))
-            {
-                return Ok(true);
-            }
-        }
-        Ok(false)
-    }
-
-    /// The SMTs that get the table's records. Behind a router, the topic that a predicate sees is unknown, and its SMT
-    /// counts as `if_unknown`.
-    pub(crate) fn transforms_of(&self, table: &TableName, if_unknown: bool) -> Result<Vec<&str>, Problem> {
-        let mut transforms = Vec::new();
-        let mut is_rerouted = false;
-
-        for transform in self.settings.list(&common::TRANSFORMS) {
-            let applies = self.matches_predicate(transform, table)?;
-            let applies = applies.is_none_or(|matches| if is_rerouted { if_unknown } else { matches });
-            transforms.extend(applies.then_some(transform));
-            is_rerouted |= applies && self.text(&format!("transforms.{transform}.type")).ends_with("Router");
-        }
-        Ok(transforms)
-    }
-
-    /// Returns `None` if the transform has no predicate on topics.
-    pub(crate) fn matches_predicate(
-        &self,
-        transform: &str,
-        table: &TableName,
-    ) -> Result<Option<bool>, Problem> {
-        let own = |name: &str| self.text(&format!("transforms.{transform}.{name}"));
-        let pattern = self.text(&format!("predicates.{}.pattern", own("predicate")));
-        if pattern.is_empty() {
-            return Ok(None);
-        }
-
-        let matches =
-            patterns("predicates", &pattern.replace(',', "\\,"))?.matches(&table_topic(self, table))?;
-        Ok(Some(matches != own("negate").eq_ignore_ascii_case("true")))
-    }
-
-    fn text(&self, setting: &str) -> &str {
-        self.settings.0.get(setting).map_or("", |value| value.trim())
     }
 
     /// True if DDL that changes the table's rows starts a resync.

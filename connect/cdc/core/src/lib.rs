@@ -27,6 +27,7 @@ mod table_reader;
 mod task;
 #[cfg(test)]
 mod tests;
+mod transforms;
 pub mod types;
 
 pub use config::{BinaryMode, Config, DecimalMode, Mapping, SnapshotMode, TimeMode};

@@ -78,6 +78,22 @@ fn config(lines: &str) -> Arc<Config> {
     Arc::new(Config::of(&settings(lines), Server::default().profile()).unwrap())
 }
 
+#[test]
+fn only_an_edit_of_what_is_hidden_changes_the_rules() {
+    let rules = |edit: &str| {
+        let masked = "transforms=mask,route transforms.mask.type=MaskField$Value transforms.mask.fields=ssn \
+                      transforms.mask.predicate=p predicates.p.pattern=users transforms.route.type=RegexRouter";
+        config(&format!("{masked} {edit}")).hiding_rules()
+    };
+
+    assert_eq!(rules("transforms.route.regex=a"), rules(""));
+    for edit in
+        ["transforms.mask.fields=ssn,pin", "transforms.mask.negate=true", "predicates.p.pattern=staff"]
+    {
+        assert_ne!(rules(edit), rules(""), "{edit}");
+    }
+}
+
 fn text_at(record: &Record, path: &str) -> String {
     let value = path.split('.').try_fold(&record.value.value, |value, name| value.field(name));
     value.map_or("-".into(), |value| java::text(value).to_string())
