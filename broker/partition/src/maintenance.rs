@@ -110,27 +110,24 @@ impl Shard {
 
     /// Applies the results of flushes.
     pub fn finish_flushes(&mut self, done: &[(TopicIdPartition, Flushed)]) {
-        let now = self.world.clock.now();
-        let mut may_fetch = false;
-        for (id, flushed) in done {
-            let Some(partition) = self.partitions.get_mut(id) else { continue };
-            if let Err(error) = partition.log.flushed(flushed) {
-                tracing::error!(partition = %partition.log.name(), %error, "a flush failed");
+        self.finish_syncs(done.iter().map(|(id, flushed)| (*id, flushed)), |log, flushed| {
+            if let Err(error) = log.flushed(flushed) {
+                tracing::error!(partition = %log.name(), %error, "a flush failed");
             }
-            may_fetch |= partition.note_durable_end(now);
-        }
-        if may_fetch {
-            self.outbox.notify_synced();
-        }
+        });
     }
 
     /// Applies the results of commits of a journal.
     pub fn finish_commits(&mut self, done: &[Journaled]) {
+        self.finish_syncs(done.iter().map(|result| (result.id, result)), Log::journaled);
+    }
+
+    fn finish_syncs<T>(&mut self, done: impl Iterator<Item = (TopicIdPartition, T)>, apply: fn(&mut Log, T)) {
         let now = self.world.clock.now();
         let mut may_fetch = false;
-        for result in done {
-            let Some(partition) = self.partitions.get_mut(&result.id) else { continue };
-            partition.log.journaled(result);
+        for (id, result) in done {
+            let Some(partition) = self.partitions.get_mut(&id) else { continue };
+            apply(&mut partition.log, result);
             may_fetch |= partition.note_durable_end(now);
         }
         if may_fetch {

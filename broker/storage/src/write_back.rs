@@ -23,6 +23,13 @@ const QUEUE_TIME: Duration = Duration::from_millis(10);
 
 const IN_FLIGHT_BYTES_MIN: u64 = 1 << 20;
 
+/// Beside commits of the journal, one write of this size is in flight. It delays a commit by less than the latency of
+/// a cloud volume.
+const GENTLE_BYTES: u64 = 64 << 10;
+
+/// With more bytes than this left to write, the write-back is behind.
+const BACKLOG_BYTES_MAX: u64 = 4 << 20;
+
 /// After this time the write-back lets the device finish, and flushes its write cache.
 const STEP_TIME: Duration = Duration::from_millis(100);
 
@@ -57,7 +64,7 @@ impl WriteBackQueue {
         self.added.notify_one();
     }
 
-    /// Takes the oldest piece, or whole pieces of up to `bytes_max`.
+    /// Takes up to `bytes_max` of the oldest range.
     fn take(&self, bytes_max: u64) -> Option<(Arc<dyn File>, Range<u64>)> {
         let mut ranges = self.ranges.lock();
         loop {
@@ -68,7 +75,7 @@ impl WriteBackQueue {
             };
 
             let Range { start, end } = oldest.range;
-            let cut = end.min(start + (bytes_max / PIECE_BYTES).max(1) * PIECE_BYTES);
+            let cut = end.min(start + bytes_max);
             oldest.range.start = cut;
             if cut == end {
                 ranges.pop_front();
@@ -81,14 +88,14 @@ impl WriteBackQueue {
         self.ranges.lock().iter().map(|dirty| dirty.range.end - dirty.range.start).sum()
     }
 
-    fn write(&self, clock: &dyn Clock) -> io::Result<()> {
+    fn write(&self, clock: &dyn Clock, is_gentle: bool) -> io::Result<()> {
         let until = clock.mono().plus(STEP_TIME);
-        let mut window = Window::default();
+        let mut window = Window { is_gentle, ..Window::default() };
         let mut in_flight = VecDeque::new();
         loop {
             while window.has_room()
                 && clock.mono() < until
-                && let Some((file, range)) = self.take(window.bytes() / 4)
+                && let Some((file, range)) = self.take(window.write_bytes())
             {
                 file.start_write_back(range.clone());
                 window.start(range.end - range.start);
@@ -105,6 +112,7 @@ impl WriteBackQueue {
 /// The bytes that may be in flight.
 #[derive(Default)]
 struct Window {
+    is_gentle: bool,
     in_flight: u64,
     /// The sizes of the writes that have ended within [`QUEUE_TIME`], with their times.
     completed: VecDeque<(Mono, u64)>,
@@ -116,7 +124,12 @@ impl Window {
     }
 
     fn has_room(&self) -> bool {
-        self.in_flight < self.bytes()
+        if self.is_gentle { self.in_flight == 0 } else { self.in_flight < self.bytes() }
+    }
+
+    /// The size of the next write.
+    fn write_bytes(&self) -> u64 {
+        if self.is_gentle { GENTLE_BYTES } else { self.bytes() / 4 / PIECE_BYTES * PIECE_BYTES }
     }
 
     fn start(&mut self, bytes: u64) {
@@ -137,6 +150,12 @@ impl Device {
         self.write_back.bytes()
     }
 
+    /// Returns true if a flush would have much to write.
+    #[must_use]
+    pub fn write_back_is_behind(&self) -> bool {
+        self.write_back_bytes() > BACKLOG_BYTES_MAX
+    }
+
     /// Completes when [`Device::write_back`] has work.
     pub async fn needs_write_back(&self) {
         while self.write_back_bytes() == 0 {
@@ -146,9 +165,14 @@ impl Device {
 
     /// Writes the oldest appended bytes to the device for a short time, and flushes its write cache. Blocks.
     pub fn write_back(&self, clock: &dyn Clock) {
+        // A gentle step can be slower than the appends, so the next one may have to catch up.
+        let is_gentle = self.journal.take_activity() && !self.write_back_is_behind();
+
         // The fsync of any file flushes that cache. The empty lock file has no page that an append could wait for.
-        let written =
-            self.write_back.write(clock).and_then(|()| self.lock_file().map_or(Ok(()), |lock| lock.sync()));
+        let written = self
+            .write_back
+            .write(clock, is_gentle)
+            .and_then(|()| self.lock_file().map_or(Ok(()), |lock| lock.sync()));
         if let Err(error) = written {
             self.fail(format!("write-back to the device: {error}"));
         }

@@ -12,11 +12,7 @@ use klamm_settings::keys;
 use klamm_storage::{Checkpoint, Device, FlushDepth, FlushWork, JournalLimits, flush_round, pick_for_round};
 use klamm_types::TopicIdPartition;
 use parking_lot::Mutex;
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-    time::Duration,
-};
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 /// The interval between two comparisons of the unflushed bytes with their target, and between two attempts to reuse a
 /// file of the journal.
@@ -24,9 +20,6 @@ const FLUSH_CHECK: Duration = Duration::from_millis(100);
 
 /// A write-back that has caught up lets pieces collect for this time.
 const WRITE_BACK_PAUSE: Duration = Duration::from_millis(20);
-
-/// A background flush waits while the write-back is further behind than this.
-const BACKLOG_BYTES_MAX: u64 = 4 << 20;
 
 /// A log, with the index of its thread.
 type LocalLog = (usize, TopicIdPartition);
@@ -160,7 +153,7 @@ async fn flush_gently(broker: &Broker, device: &Arc<Device>, logs: Vec<LocalLog>
 
     let flush_in_turn = || async {
         while has_time() && rest.lock().len() > 0 {
-            if device.write_back_bytes() > BACKLOG_BYTES_MAX {
+            if device.write_back_is_behind() {
                 broker.node.world.sleep(WRITE_BACK_PAUSE).await;
                 continue;
             }
@@ -197,9 +190,9 @@ pub(crate) async fn flush_log(broker: &Arc<Broker>, shard: usize, id: TopicIdPar
 
 /// Flushes logs to their ends, in one round.
 pub(super) async fn flush(broker: &Broker, logs: Vec<LocalLog>, depth: FlushDepth) {
-    let mut by_shard: BTreeMap<usize, Vec<TopicIdPartition>> = BTreeMap::new();
+    let mut by_shard = ByShard::default();
     for (shard, id) in logs {
-        by_shard.entry(shard).or_default().push(id);
+        by_shard.push(shard, id);
     }
     let mut work = Vec::new();
     for (index, ids) in by_shard {
@@ -219,9 +212,9 @@ async fn run_round(broker: &Broker, work: Vec<(usize, TopicIdPartition, FlushWor
     if !done.is_empty() {
         broker.node.metrics.machine.record_flush(broker.node.now().since(began));
     }
-    let mut results: BTreeMap<usize, Vec<_>> = BTreeMap::new();
+    let mut results = ByShard::default();
     for ((index, id), flushed) in logs.into_iter().zip(done) {
-        results.entry(index).or_default().push((id, flushed));
+        results.push(index, (id, flushed));
     }
     for (index, flushed) in results {
         broker.shards.get(index).ask(move |shard| shard.finish_flushes(&flushed)).await;

@@ -12,6 +12,10 @@ const SPACE_SHARE: u64 = 32;
 /// From this size on, writing the bytes again takes about as long as a sync of their own.
 const LOG_BYTES_MAX: u64 = 64 << 10;
 
+/// A log is busy if it is this far ahead of its share of the journal's rate.
+const BUSY_LOG_BYTES: u64 = 32 << 10;
+const LOG_RATE_SHARE: u64 = 24;
+
 pub(super) const QUEUE_BYTES_MAX: u64 = 8 << 20;
 
 #[derive(Clone, Copy, Debug)]
@@ -38,26 +42,48 @@ impl JournalLimits {
     }
 }
 
-/// A leaky bucket with all bytes that wait for the disk, whether the journal takes them or not.
+/// A leaky bucket of appended bytes.
 #[derive(Default)]
-pub(super) struct Load {
+pub(crate) struct Bucket {
     bytes: u64,
     at: Mono,
 }
 
-impl Load {
-    /// Returns true while the load is within the limit. It may be half a second ahead, as after a pause of the
-    /// producers. A heavy load counts for a further quarter of a second, so that its gaps do not switch the journal on.
-    pub(super) fn add(&mut self, now: Mono, bytes: u64, limits: &JournalLimits) -> bool {
-        let rate = limits.bytes_per_second;
+impl Bucket {
+    /// Returns true while the bytes are less than `depth` ahead of `rate`. The bucket holds half as much again, so that
+    /// the gaps of a heavy load do not switch the journal on.
+    fn add(&mut self, now: Mono, bytes: u64, rate: u64, depth: u64) -> bool {
         let leaked = u128::from(rate) * now.since(self.at).as_nanos() / 1_000_000_000;
         if leaked > 0 {
             self.at = now;
         }
 
         let left = self.bytes.saturating_sub(leaked.try_into().unwrap_or(u64::MAX));
-        self.bytes = (left + bytes).min(rate / 4 * 3);
-        self.bytes < rate / 2
+        self.bytes = (left + bytes).min(depth / 2 * 3);
+        self.bytes < depth
+    }
+}
+
+/// All bytes that wait for the disk, whether the journal takes them or not.
+#[derive(Default)]
+pub(super) struct Load {
+    at_full_rate: Bucket,
+    at_half_rate: Bucket,
+}
+
+impl Load {
+    /// Returns true if the load leaves room for this append of `log`. It may be half a second ahead, as after a pause
+    /// of the producers.
+    ///
+    /// A flush costs the same few writes for any number of bytes. So a busy log gains least from the journal, and
+    /// leaves it at half the rate.
+    pub(super) fn add(&mut self, now: Mono, log: &mut Bucket, bytes: u64, limits: &JournalLimits) -> bool {
+        let rate = limits.bytes_per_second;
+        let is_below_rate = self.at_full_rate.add(now, bytes, rate, rate / 2);
+        let is_below_half = self.at_half_rate.add(now, bytes, rate / 2, rate / 16);
+        let is_quiet_log = log.add(now, bytes, rate / LOG_RATE_SHARE, BUSY_LOG_BYTES);
+
+        is_below_rate && (is_below_half || is_quiet_log)
     }
 }
 
@@ -73,23 +99,32 @@ mod tests {
         assert_eq!(sizes, [128 << 20, 32 << 20, 16 << 10]);
     }
 
+    /// Each phase lasts a second, in which `logs` take turns with 1,000 appends. The result has the admitted ones.
+    fn admitted(limit: u64, logs: usize, megabytes_per_second: &[u64]) -> Vec<usize> {
+        let limits = JournalLimits::new(1 << 30, limit);
+        let mut load = Load::default();
+        let mut logs = Vec::from_iter(std::iter::repeat_with(Bucket::default).take(logs));
+        let mut now = Mono::default();
+        let mut step = |rate: u64| {
+            now = now.plus(Duration::from_millis(1));
+            logs.rotate_left(1);
+            load.add(now, &mut logs[0], rate * 1000, &limits)
+        };
+
+        megabytes_per_second.iter().map(|rate| (0..1000).filter(|_| step(*rate)).count()).collect()
+    }
+
     #[test]
     fn the_journal_is_off_above_its_rate_and_returns_below_it() {
-        // Each phase lasts a second. The result has its admitted milliseconds.
-        let check = |limit: u64, megabytes_per_second: &[u64], expected: &[usize]| {
-            let limits = JournalLimits::new(1 << 30, limit);
-            let mut load = Load::default();
-            let mut now = Mono::default();
-            let mut step = |rate: u64| {
-                now = now.plus(Duration::from_millis(1));
-                load.add(now, rate * 1000, &limits)
-            };
+        assert_eq!(admitted(10_000_000, 100, &[9, 9]), [1000, 1000]);
+        assert_eq!(admitted(10_000_000, 100, &[20, 20, 5, 5]), [498, 0, 500, 1000]);
+        assert_eq!(admitted(0, 100, &[1]), [0]);
+    }
 
-            let admitted = megabytes_per_second.iter().map(|rate| (0..1000).filter(|_| step(*rate)).count());
-            assert_eq!(admitted.collect::<Vec<_>>(), expected, "{megabytes_per_second:?}");
-        };
-        check(40_000_000, &[39, 39], &[1000, 1000]);
-        check(40_000_000, &[80, 80, 20, 20], &[498, 0, 500, 1000]);
-        check(0, &[1], &[0]);
+    #[test]
+    fn busy_logs_leave_the_journal_at_half_its_rate() {
+        assert_eq!(admitted(10_000_000, 4, &[4, 4]), [1000, 1000]);
+        assert_eq!(admitted(10_000_000, 4, &[9, 9])[1], 0);
+        assert_eq!(admitted(60_000_000, 100, &[50, 50])[1], 0, "each append is large");
     }
 }

@@ -15,6 +15,7 @@ mod admission;
 mod entries;
 mod recovery;
 
+pub(crate) use admission::Bucket;
 pub use admission::JournalLimits;
 pub(crate) use recovery::RecoveredAppend;
 
@@ -58,6 +59,8 @@ struct State {
     is_used: bool,
     /// The start has found a damaged frame.
     is_damaged: bool,
+    /// There was a commit since the last [`Journal::take_activity`].
+    is_active: bool,
     current: Option<Pass>,
     /// The pass at the last [`Device::expire_journal`].
     last_seen_pass: u64,
@@ -106,6 +109,8 @@ pub(crate) struct OfferedAppend<'a> {
     pub bytes: u64,
     /// The bytes of the log that wait for a commit already.
     pub waiting_bytes: u64,
+    /// The log's own load.
+    pub load: &'a mut Bucket,
     /// The log's directory is durable, and so will all its earlier records be without a further flush.
     pub continues: bool,
 }
@@ -169,7 +174,7 @@ impl Journal {
         let mut state = self.state.lock();
         let Some(limits) = state.limits else { return false };
 
-        let is_light = state.load.add(now, offer.bytes, &limits);
+        let is_light = state.load.add(now, offer.load, offer.bytes, &limits);
         if !is_light || !limits.admits(offer.waiting_bytes + offer.bytes, state.queue.bytes()) {
             return false;
         }
@@ -204,6 +209,11 @@ impl Journal {
             self.has_queue.notify_one();
         }
         true
+    }
+
+    /// Returns true if a commit has begun since the last call.
+    pub(crate) fn take_activity(&self) -> bool {
+        std::mem::take(&mut self.state.lock().is_active)
     }
 
     pub(crate) fn note_space(&self, free_bytes: u64) {
@@ -271,6 +281,7 @@ impl Device {
             return Ok(());
         }
 
+        state.is_active = true;
         let frame = std::mem::take(&mut state.queue);
         let mut appends = std::mem::take(&mut state.queued);
         let mut pass = state.current.clone().expect("entries are queued only while there is a file");

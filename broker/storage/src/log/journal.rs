@@ -7,7 +7,7 @@
 use super::{Change, Log};
 use crate::{
     AppendError, Journaled, StorageError,
-    journal::{OfferedAppend, RecoveredAppend},
+    journal::{Bucket, OfferedAppend, RecoveredAppend},
     mutants,
 };
 use klamm_log::JournalAppend;
@@ -20,6 +20,7 @@ pub(super) struct Journaling {
     is_on: bool,
     /// The bytes whose commit has no result yet.
     waiting_bytes: u64,
+    load: Bucket,
     /// Committed offsets that wait for the flush of the records before them.
     ahead: Option<Range<Offset>>,
 }
@@ -50,6 +51,7 @@ impl Log {
             batches,
             bytes,
             waiting_bytes: self.journaling.waiting_bytes,
+            load: &mut self.journaling.load,
             continues: !self.new && (self.covered_end == from || mutants::JournalAfterGap.active()),
         };
         if self.device.journal.offer(now, offer) {

@@ -213,7 +213,7 @@ fn a_failed_round_makes_nothing_durable() {
 
 /// Each look at it takes 5 ms, so the device seems slow.
 #[derive(Default)]
-struct SlowClock(AtomicI64);
+pub struct SlowClock(AtomicI64);
 
 impl Clock for SlowClock {
     fn now(&self) -> Now {

@@ -104,6 +104,27 @@ fn one_sync_makes_the_appends_of_all_logs_durable() {
 }
 
 #[test]
+fn the_write_back_is_gentle_beside_commits_unless_it_is_behind() {
+    // Returns the size of the first write, and the most writes in flight.
+    let first_step = |pieces: usize, commits: usize| {
+        let mut broker = Broker::create(2);
+        broker.logs[1].set_config(Arc::default());
+        for _ in 0..pieces {
+            append(&mut broker.logs[1], batch(1, 256 << 10, 0)).expect("appends");
+        }
+        broker.append_and_commit(commits);
+
+        broker.dir.device().write_back(&crate::faults::SlowClock::default());
+        let first = broker.faults.write_backs.lock().expect("not poisoned")[0].clone();
+        (first.end - first.start, broker.faults.in_flight_max.load(Ordering::Relaxed))
+    };
+
+    assert_eq!(first_step(8, 1), (64 << 10, 1));
+    assert_eq!(first_step(8, 0), (256 << 10, 4));
+    assert_eq!(first_step(20, 1), (256 << 10, 4));
+}
+
+#[test]
 fn a_large_append_is_flushed_and_later_ones_return_to_the_journal() {
     let mut broker = Broker::create(1);
     append(&mut broker.logs[0], batch(1, 17_000, 0)).expect("appends");
