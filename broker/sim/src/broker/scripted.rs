@@ -22,6 +22,7 @@ mod restored_cluster;
 mod slow_election;
 mod steps;
 mod topics;
+mod truncated_journal;
 mod undelete;
 mod windows;
 
