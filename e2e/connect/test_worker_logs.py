@@ -82,7 +82,8 @@ def test_expired_records_are_counted(tmp_path, cluster):
 @pytest.mark.long
 @pytest.mark.parametrize("kind", ["klamm", "kafka"])
 def test_running_sinks_continue_where_the_log_was_cut(tmp_path, kind):
-    cluster = Cluster(tmp_path / "cluster", kind=kind).start()
+    settings = {"klamm.durability": "replicated"} if kind == "klamm" else {}  # the journal would restore the records
+    cluster = Cluster(tmp_path / "cluster", kind=kind, settings=settings).start()
     cluster.create_topic("lines")
     cluster.produce("lines", values("kept", 25))
     [log] = cluster.folder.rglob("lines-0/*.log")

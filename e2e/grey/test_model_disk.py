@@ -114,9 +114,9 @@ def test_missing_packages_are_named(monkeypatch):
         check_machine(["xfs"])
 
 
-@pytest.mark.parametrize(("durability", "losing"), [("replicated", KINDS), ("fsync", ())])
-def test_a_power_cut_loses_acknowledged_writes_only_without_fsync(tmp_path, durability, losing):
-    cluster = Cluster(tmp_path, settings={"klamm.durability": durability})
+@pytest.mark.parametrize(("durability", "losing"), [("replicated", KINDS), (None, ())])
+def test_a_power_cut_loses_acknowledged_writes_only_with_replicated(tmp_path, durability, losing):
+    cluster = Cluster(tmp_path, settings={"klamm.durability": durability} if durability else {})
     with on_model_disks(cluster.nodes, "ext4") as disks:
         cuts = PowerCuts(cluster, disks)
         for _ in range(2):

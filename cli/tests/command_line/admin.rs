@@ -23,6 +23,7 @@ fn topics_are_described_and_changed() {
     home.succeed("produce t -p 1", b"a\nb\n");
     home.succeed("topics alter t --set cleanup.policy=compact,delete --unset retention.ms", b"");
     let described = &home.json("topics describe t")[0];
+    assert_eq!(described["durability"], "fsync", "the only replica is in one rack");
     assert_eq!((&described["topic"], &described["partitions"]), (&json!("t"), &json!(2)));
     assert_eq!(
         described["settings"],

@@ -62,9 +62,9 @@ enum Command {
         /// A user of a new cluster: SCRAM-SHA-256=[name=alice,password=secret]; may be repeated
         #[arg(long, short = 'S', value_name = "USER")]
         add_scram: Vec<String>,
-        /// The release of Apache Kafka whose feature levels a new cluster gets
-        #[arg(long, short, value_name = "VERSION", default_value = "4.4")]
-        release_version: ReleaseVersion,
+        /// Give a new cluster only the feature levels of this release of Apache Kafka, so that its nodes can join
+        #[arg(long, short, value_name = "VERSION")]
+        release_version: Option<ReleaseVersion>,
         /// Then run the broker without fsync, for `klamm up --temporary`
         #[arg(long, hide = true, requires = "cluster_id", conflicts_with_all = ["add_scram", "release_version"])]
         temporary: bool,
@@ -160,6 +160,7 @@ fn run(arguments: Arguments, log_export: &LogLayer) -> anyhow::Result<()> {
         match arguments.command {
             Some(Command::Format { cluster_id: Some(cluster_id), voters, temporary: true, .. }) => {
                 real::disable_fsync();
+                settings.set_default(klamm_settings::keys::KLAMM_DURABILITY.name, "replicated");
                 tracing::info!("this broker is temporary, and does not sync its files");
 
                 let initial = voters.initial(&settings, None)?;
@@ -167,7 +168,7 @@ fn run(arguments: Arguments, log_export: &LogLayer) -> anyhow::Result<()> {
                 serve(settings, files_max, log_export, false).await
             }
             Some(Command::Format { cluster_id, voters, add_scram, release_version, .. }) => {
-                settings.release = release_version.release();
+                settings.release = release_version.map_or(settings.release, ReleaseVersion::release);
                 format(&settings, cluster_id, &voters.initial(&settings, node.as_ref())?, &add_scram)
             }
             _ => {

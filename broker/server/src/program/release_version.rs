@@ -1,6 +1,8 @@
 //! `format --release-version`: the feature levels of a new cluster that older nodes must be able to join.
 
-use klamm_settings::{METADATA_VERSION, METADATA_VERSION_4_3, Release, SHARE_VERSION, SupportedFeature};
+use klamm_settings::{
+    DURABILITY_VERSION, METADATA_VERSION, METADATA_VERSION_4_3, Release, SHARE_VERSION, SupportedFeature,
+};
 
 #[derive(Clone, Copy, clap::ValueEnum)]
 pub(super) enum ReleaseVersion {
@@ -17,6 +19,7 @@ impl ReleaseVersion {
             let initial = match (self, feature.name) {
                 (Self::Kafka43, METADATA_VERSION) => METADATA_VERSION_4_3,
                 (Self::Kafka43, SHARE_VERSION) => 1,
+                (_, DURABILITY_VERSION) => 0,
                 _ => feature.initial,
             };
             SupportedFeature { initial, ..*feature }

@@ -8,6 +8,7 @@ use klamm_metadata::{
     decide::{
         Origin, RestoredPartition, hidden, is_internal, restored_at,
         standby::{Mirror, Stage},
+        waits_for_disk,
     },
 };
 use klamm_partition::{Assignment, ReplicaSpec, Role};
@@ -25,6 +26,8 @@ pub(crate) struct LocalReplicas<'a> {
     pub image: &'a Image,
     /// True if the image contains the registration of this process.
     pub is_registered: bool,
+    /// True if the durability of any partition may differ from that in the last image.
+    pub has_new_durability: bool,
 }
 
 impl LocalReplicas<'_> {
@@ -47,7 +50,7 @@ impl LocalReplicas<'_> {
     /// The replicas whose leadership, settings or brokers have changed.
     pub fn changed(&self, delta: &Delta) -> Vec<ReplicaSpec> {
         let mut changed: BTreeMap<TopicId, BTreeSet<PartitionIndex>> = delta.partitions.clone();
-        for topic in configured(self.image, delta) {
+        for topic in self.configured(delta) {
             changed.entry(topic.id).or_default().extend(topic.indexed().map(|(index, _)| index));
         }
         for (topic, index) in self.led_with(&delta.brokers) {
@@ -67,12 +70,20 @@ impl LocalReplicas<'_> {
                     name: TopicPartition { topic: topic.name.clone(), partition: index },
                     role: self.role(partition),
                     assignment: self.assignment(partition),
-                    settings: self.replica_settings(&topic.name, &settings, index),
+                    settings: self.replica_settings(&topic.name, &settings, index, partition),
                     config: self.with_restored(&config, topic, index),
                 });
             }
         }
         replicas
+    }
+
+    /// The topics whose settings have changed. The defaults of all topics are settings of brokers.
+    fn configured(&self, delta: &Delta) -> Vec<&Arc<Topic>> {
+        if self.has_new_durability || delta.configs.iter().any(|one| one.kind == ResourceKind::Broker) {
+            return self.image.topics().collect();
+        }
+        delta.configs.iter().filter_map(|resource| self.image.topic(&resource.name)).collect()
     }
 
     /// Returns true if a changed partition has a replica here that is outside of its ISR.
@@ -162,16 +173,18 @@ impl LocalReplicas<'_> {
         &self,
         topic: &str,
         settings: &TopicSettings,
-        partition: PartitionIndex,
+        index: PartitionIndex,
+        partition: &Partition,
     ) -> ReplicaSettings {
+        let is_synced = waits_for_disk(self.image, settings, partition);
         ReplicaSettings {
             min_in_sync: u32::try_from(settings.min_insync_replicas).unwrap_or(1),
-            durability: if settings.fsync { Durability::Fsync } else { Durability::Replicated },
+            durability: if is_synced { Durability::Fsync } else { Durability::Replicated },
             lag_max: self.node.settings.read(keys::REPLICA_LAG_TIME_MAX_MS),
             fetch_wait_max: self.node.settings.read(keys::REPLICA_FETCH_WAIT_MAX_MS),
             through_bucket: crate::transit::applies_to(&self.node.settings, topic, settings),
-            throttled_leader: settings.throttled_leaders.names(partition, self.node.id),
-            throttled_follower: settings.throttled_followers.names(partition, self.node.id),
+            throttled_leader: settings.throttled_leaders.names(index, self.node.id),
+            throttled_follower: settings.throttled_followers.names(index, self.node.id),
             has_coordinator: is_internal(topic),
         }
     }
@@ -224,14 +237,6 @@ impl LocalReplicas<'_> {
                 .as_millis() as i64,
         }
     }
-}
-
-/// The topics whose settings have changed. The defaults of all topics are settings of brokers.
-fn configured<'a>(image: &'a Image, delta: &Delta) -> Vec<&'a Arc<Topic>> {
-    if delta.configs.iter().any(|resource: &Resource| resource.kind == ResourceKind::Broker) {
-        return image.topics().collect();
-    }
-    delta.configs.iter().filter_map(|resource| image.topic(&resource.name)).collect()
 }
 
 fn leadership(image: &Image, partition: &Partition) -> Leadership {

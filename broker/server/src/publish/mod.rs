@@ -10,7 +10,9 @@ use crate::{
     state::Broker,
 };
 use klamm_broker_controller::Publish;
-use klamm_metadata::{Delta, Image, Resource, ResourceKind, decide::METADATA_TOPIC};
+use klamm_metadata::{
+    Delta, Image, Resource, ResourceKind, decide::METADATA_TOPIC, decide::changes_durability,
+};
 use klamm_partition::{Placement, ReplicaSpec};
 use klamm_settings::keys;
 use klamm_types::{BrokerId, TopicIdPartition, TopicPartition};
@@ -71,7 +73,8 @@ impl Publisher {
         let broker = &self.broker;
         let shards = &broker.shards;
         let is_registered = self.is_registered(&image);
-        let replicas = LocalReplicas { node: &broker.node, image: &image, is_registered };
+        let has_new_durability = changes_durability(&broker.metadata.image(), &image);
+        let replicas = LocalReplicas { node: &broker.node, image: &image, is_registered, has_new_durability };
         let (mut deletions, mut updates): (ChangesByShard, ChangesByShard) = Default::default();
         let mut fetches = Vec::new();
         for (id, thread) in shards.dirs().remove_placements(&replicas.removed(&delta)) {

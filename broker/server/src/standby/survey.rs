@@ -22,6 +22,7 @@ use klamm_protocol::{
     offset_fetch_request::OffsetFetchRequestGroup,
 };
 use klamm_sdk::{Cluster, ConfigEntry, ConfigSource, Metadata};
+use klamm_settings::keys;
 use klamm_standby::{
     Listing, PROBED_GROUP, Position, Sample, SourceSetting, SourceTopic, Standing, TopicSample,
 };
@@ -201,6 +202,11 @@ async fn check_are_deleted(client: &Cluster, names: &[Str]) -> Result<(), Source
 }
 
 fn setting_of(entry: ConfigEntry) -> Option<SourceSetting> {
+    // Unless somebody has chosen it, the durability follows from the racks of each cluster.
+    if entry.name == keys::KLAMM_DURABILITY.name && entry.source == ConfigSource::Default {
+        return None;
+    }
+
     let is_own = entry.source == ConfigSource::Topic;
     Some(SourceSetting { name: entry.name.detached(), value: entry.value?.detached(), is_own })
 }

@@ -54,7 +54,8 @@ async fn produce(client: &mut Connection, bytes: usize) -> i32 {
     let batch = Record::batch(&[record], Wall(1), Compression::None);
     let data = PartitionProduceData { index: 0, records: Some(Records::from(batch.bytes().clone())) };
     let topic = TopicProduceData { name: "a".into(), partition_data: vec![data], ..Default::default() };
-    let request = ProduceRequest { acks: 1, timeout_ms: 1000, topic_data: vec![topic], ..Default::default() };
+    let request =
+        ProduceRequest { acks: -1, timeout_ms: 1000, topic_data: vec![topic], ..Default::default() };
     let response = client.call_with_max_version(&request, BY_NAME, Duration::ZERO).await;
     let response = response.expect("the broker responds");
     assert_eq!(response.responses[0].partition_responses[0].error_code, 0, "{response:?}");

@@ -85,13 +85,18 @@ async fn fetch(client: &Cluster, topic: Uuid, offset: i64, bytes_max: i32) -> Pa
         topics: vec![FetchTopic { topic_id: topic, partitions: vec![partition], ..Default::default() }],
         ..Default::default()
     };
-    let response = client.ask(&request).await.expect("the broker responds");
-    response
-        .responses
-        .into_iter()
-        .next()
-        .and_then(|mut topic| topic.partitions.pop())
-        .expect("it has the partition")
+
+    // A broker that has found unsynced records answers only after their sync.
+    let answer = async {
+        loop {
+            let mut response = client.ask(&request).await.expect("the broker responds");
+            let partition = response.responses[0].partitions.remove(0);
+            if partition.error_code != ErrorCode::NotLeaderOrFollower.code() {
+                return partition;
+            }
+        }
+    };
+    tokio::time::timeout(SOON, answer).await.expect("the broker leads")
 }
 
 /// Checks the offsets of the fetched batches, the aborted transactions, and the last stable offset.
@@ -267,7 +272,7 @@ async fn offsets_of_a_transaction_apply_after_its_end() {
 async fn markers_and_uncommitted_records_are_no_lag() {
     let (world, home) = (real::world(), Home::new("markers-lag", ANY_PORT));
     let running = home.start(world.clone()).await;
-    create(&client(&world, running.addresses["PLAINTEXT"]), "t").await;
+    let topic = create(&client(&world, running.addresses["PLAINTEXT"]), "t").await.0;
     running.stop().await;
     let mut old = BatchBuilder::new(Offset(0), Compression::None);
     old.push(Wall(world.clock.now().wall.0 - 3_600_000), None, None, &[]);
@@ -283,6 +288,7 @@ async fn markers_and_uncommitted_records_are_no_lag() {
 
     let running = home.start(world.clone()).await;
     let client = client(&world, running.addresses["PLAINTEXT"]);
+    fetch(&client, topic, 0, 1).await; // waits for the sync
     let measure = async |offsets: &[i64]| {
         let request = Backlog::request(offsets.iter().map(|offset| ("t".into(), 0, Offset(*offset))));
         Backlog::decode(&client.ask(&request).await.expect("the broker responds"))

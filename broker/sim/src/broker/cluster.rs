@@ -38,6 +38,8 @@ pub struct Layout {
     pub brokers: i32,
     /// Default durability of topics, including the internal ones.
     pub durability: Durability,
+    /// `klamm.durability` is `auto`, which means `fsync` without racks.
+    pub has_default_durability: bool,
     /// `replica.lag.time.max.ms`
     pub lag_ms_max: u64,
     /// `metadata.log.max.record.bytes.between.snapshots`
@@ -91,6 +93,7 @@ impl Layout {
         Self {
             brokers: 1,
             durability,
+            has_default_durability: false,
             lag_ms_max: 30_000,
             snapshot_bytes: 20 << 20,
             unflushed_bytes: 100_000,
@@ -131,15 +134,16 @@ impl Layout {
         }
     }
 
-    /// A random cluster for the scenario of a feature. One in three waits for the disk.
+    /// A random cluster for the scenario of a feature. One in three waits for the disk, as all do without racks.
     #[must_use]
     pub fn of_any_durability(simulation: &Simulation) -> Self {
         let waits = simulation.random().fork(4).once_in(3);
-        Self::random(simulation, if waits { Durability::Fsync } else { Durability::Replicated })
+        let layout = Self::random(simulation, if waits { Durability::Fsync } else { Durability::Replicated });
+        Self { has_default_durability: false, ..layout } // the scenario may add racks
     }
 
     /// With `klamm.durability=fsync`, the journal gets files of a few frames or of hundreds, and a rate that the
-    /// producers may exceed.
+    /// producers may exceed. Half of the clusters leave the durability to the brokers.
     #[must_use]
     pub fn with_random_journal(self, random: &Random) -> Self {
         if self.durability != Durability::Fsync {
@@ -150,7 +154,7 @@ impl Layout {
         let journal_rate =
             if random.once_in(3) { random.by_magnitude(1_000..1_000_000) } else { self.journal_rate };
         let unflushed_bytes = random.by_magnitude(30_000..2_000_000);
-        Self { unflushed_bytes, journal_rate, ..self }
+        Self { unflushed_bytes, journal_rate, has_default_durability: random.once_in(2), ..self }
     }
 
     /// A random cluster for reassignments: 3 to 5 brokers, and more brokers than replicas. One in two uses

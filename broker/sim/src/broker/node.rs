@@ -63,6 +63,7 @@ fn settings(layout: &Layout, id: i32) -> String {
         (1..=layout.voters()).map(|id| format!("{}:{CONTROLLER_PORT}", layout.host(id))).collect();
     let durability = match layout.durability {
         Durability::Replicated => "replicated",
+        Durability::Fsync if layout.has_default_durability => "auto",
         Durability::Fsync => "fsync",
     };
     let selector = "org.apache.kafka.common.replica.RackAwareReplicaSelector";

@@ -22,6 +22,10 @@ pub enum Effect {
     Changes,
 }
 
+const DEFAULT_DURABILITY: &str = "after `klamm migrate finish`, acks=all waits for the disk if one rack has \
+    min.insync.replicas of a partition's replicas, which adds a few milliseconds and limits bursts to the disk's rate; \
+    three racks with min.insync.replicas=2 avoid that, and so does klamm.durability=replicated in the brokers' files";
+
 /// Each finding with the nodes, topics or groups that have it.
 #[derive(Debug, Default)]
 pub struct Findings(pub BTreeMap<(Effect, String), BTreeSet<String>>);
@@ -33,7 +37,12 @@ impl Findings {
             findings.check_rollback(observed);
         }
         findings.check_flushes(observed);
-        if observed.nodes.values().all(|node| node.program == Some(Program::Klamm)) {
+
+        let is_all_klamm = observed.nodes.values().all(|node| node.program == Some(Program::Klamm));
+        if !is_all_klamm || observed.stage == Some(Stage::Trial) {
+            findings.add(Effect::Changes, "cluster", DEFAULT_DURABILITY);
+        }
+        if is_all_klamm {
             return findings;
         }
 
@@ -92,6 +101,15 @@ impl Findings {
     }
 
     fn check_rollback(&mut self, observed: &Observed) {
+        let is_synced = |entry: &ConfigEntry| {
+            entry.name == keys::KLAMM_DURABILITY.name && entry.value.as_deref() == Some("fsync")
+        };
+        if observed.stage.is_some() && observed.topic_settings.values().flatten().any(is_synced) {
+            let text = "Kafka does not read the journal of topics that wait for the disk: after a power cut, start \
+                        Klamm and stop it cleanly before a rollback";
+            self.add(Effect::Changes, "cluster", text);
+        }
+
         for (id, node) in &observed.nodes {
             for name in dynamic::longer_retention(node) {
                 let text = format!(

@@ -9,6 +9,7 @@ use clap::Args;
 use klamm_client::ClientError;
 use klamm_observer::{Rights, Sizes};
 use klamm_sdk::{Cluster, ConfigEntry, ConfigResource, ConfigSource, Partition, Topic};
+use klamm_settings::keys;
 use klamm_types::Str;
 use serde_json::Value;
 
@@ -131,11 +132,14 @@ async fn describe(
         }
         entries => entries?,
     };
+    let durability = entries.iter().find(|entry| entry.name == keys::KLAMM_DURABILITY.name);
+    let durability = durability.and_then(|entry| entry.value.as_deref());
     let entries = entries.iter().filter(|entry| with_defaults || entry.source == ConfigSource::Topic);
     let settings: Vec<_> = entries.map(configs::row).collect();
     if format == Format::Json {
         let mut document = output::objects(&SUMMARY, &[summary(topic, sizes, format)]);
         document[0]["settings"] = output::objects(&configs::HEADERS, &settings);
+        document[0]["durability"] = durability.into();
         document[0]["details"] = output::objects(&DETAILS, &details);
         return Ok(Some(document[0].take()));
     }
@@ -146,6 +150,10 @@ async fn describe(
     }
     output::line("")?;
     output::rows_in_colour(format, &DETAILS, &details, |index| colour(&topic.partitions[index..=index]))?;
+    if let Some(durability) = durability {
+        output::line("")?;
+        output::line(format_args!("Durability: {durability}"))?;
+    }
     Ok(None)
 }
 

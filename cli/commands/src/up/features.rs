@@ -2,20 +2,22 @@
 
 use crate::output;
 use anyhow::{bail, ensure};
-use klamm_client::check_error_code;
+use klamm_client::{check_error_code, if_supported};
+use klamm_private::Migration;
 use klamm_protocol::{
     ApiVersionsRequest, ErrorCode, UpdateFeaturesRequest, update_features_request::FeatureUpdateKey,
 };
 use klamm_sdk::Cluster;
 use klamm_settings::{
-    GROUP_VERSION, METADATA_VERSION, SHARE_VERSION, STREAMS_VERSION, SUPPORTED_FEATURES, SupportedFeature,
-    TRANSACTION_VERSION,
+    DURABILITY_VERSION, GROUP_VERSION, METADATA_VERSION, SHARE_VERSION, STREAMS_VERSION, SUPPORTED_FEATURES,
+    SupportedFeature, TRANSACTION_VERSION, migration::Stage,
 };
 use klamm_types::Str;
 use std::time::{Duration, Instant};
 
 /// The features that clients see. The levels of the others stay as a user may have set them.
-const FOR_CLIENTS: [&str; 4] = [TRANSACTION_VERSION, GROUP_VERSION, SHARE_VERSION, STREAMS_VERSION];
+const FOR_CLIENTS: [&str; 5] =
+    [TRANSACTION_VERSION, GROUP_VERSION, SHARE_VERSION, STREAMS_VERSION, DURABILITY_VERSION];
 
 /// The controller accepts a level once all nodes have registered with their new version.
 const RAISE_MAX: Duration = Duration::from_secs(60);
@@ -53,16 +55,26 @@ pub async fn raise(client: &Cluster) -> anyhow::Result<()> {
 
 /// `klamm cluster finalize-upgrade`. Unlike [`raise`], it includes `metadata.version` and features that are already on.
 pub async fn finalize(client: &Cluster, format: output::Format) -> anyhow::Result<()> {
+    // Kafka lacks one feature, and its refusal would keep the others down too. `klamm migrate finish` raises it.
+    let state = if_supported(client.call(None, &Migration).await?, "the settings of the cluster")?
+        .unwrap_or_default();
+    let has_kafka = state.stage == Some(Stage::Trial) || state.programs.values().any(|one| one.is_kafka());
+
     let is_low = |feature: &SupportedFeature, level: i16| {
-        (feature.name == METADATA_VERSION || FOR_CLIENTS.contains(&feature.name)) && level < feature.initial
+        (feature.name == METADATA_VERSION || FOR_CLIENTS.contains(&feature.name))
+            && level < feature.initial
+            && !(has_kafka && feature.name == DURABILITY_VERSION)
     };
     let feature_updates = missing(client, is_low).await?;
     let row =
         |one: &FeatureUpdateKey| vec![one.feature.as_str().into(), i32::from(one.max_version_level).into()];
     let rows: Vec<_> = feature_updates.iter().map(row).collect();
 
+    if has_kafka {
+        output::progress(format_args!("{DURABILITY_VERSION} waits for `klamm migrate finish`."));
+    }
     if rows.is_empty() {
-        output::progress("The upgrade is already final.");
+        output::progress(if has_kafka { "No other level is low." } else { "The upgrade is already final." });
     } else {
         let response = client.ask(&UpdateFeaturesRequest { feature_updates, ..Default::default() }).await?;
         check_error_code(response.error_code, response.error_message.as_ref(), || {
@@ -89,7 +101,7 @@ pub async fn finalize(client: &Cluster, format: output::Format) -> anyhow::Resul
 /// The updates for the features whose level is too low on at least one broker.
 async fn missing(
     client: &Cluster,
-    is_low: fn(&SupportedFeature, i16) -> bool,
+    is_low: impl Fn(&SupportedFeature, i16) -> bool,
 ) -> anyhow::Result<Vec<FeatureUpdateKey>> {
     let request = ApiVersionsRequest {
         client_software_name: Str::from_static("klamm"),

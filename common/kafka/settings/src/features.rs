@@ -19,6 +19,8 @@ pub const GROUP_VERSION: &str = "group.version";
 pub const SHARE_VERSION: &str = "share.version";
 /// Level 1 enables streams groups (KIP-1071).
 pub const STREAMS_VERSION: &str = "streams.version";
+/// Level 1 lets `klamm.durability=auto` wait for the disk. An older follower would report records that it has not synced.
+pub const DURABILITY_VERSION: &str = "klamm.durability.version";
 
 /// Lowest supported level of `metadata.version`: that of Kafka 3.7 (3.7-IV4). Its records are those of 4.0, and each
 /// request between nodes uses the version that both serve.
@@ -56,6 +58,7 @@ pub const SUPPORTED: &[SupportedFeature] = &[
     SupportedFeature { name: SHARE_VERSION, min: 0, max: 2, initial: 2 },
     SupportedFeature { name: GROUP_VERSION, min: 0, max: 1, initial: 1 },
     SupportedFeature { name: STREAMS_VERSION, min: 0, max: 1, initial: 1 },
+    SupportedFeature { name: DURABILITY_VERSION, min: 0, max: 1, initial: 1 },
 ];
 
 /// The finalized feature levels of a cluster.

@@ -227,7 +227,7 @@ pub const KLAMM_CONTROL_LISTENER: Key<Option<Str>> =
 pub const KLAMM_CONTROLLER_STEP_PARTITIONS: Key<u32> =
     Key::new("klamm.controller.step.partitions", Some("5000"));
 pub const KLAMM_DURABILITY: Key<Str> =
-    Key::new("klamm.durability", Some("replicated"));
+    Key::new("klamm.durability", Some("auto"));
 pub const KLAMM_FLUSH_PERIODIC: Key<bool> =
     Key::new("klamm.flush.periodic", Some("false"));
 pub const KLAMM_HEALTH_INTERVAL_MS: Key<Duration> =

@@ -40,9 +40,10 @@ pub use check::{ConfigError, ConfigErrors, broker_def, client_metrics_def, group
 pub use definition::{ConfigDef, Kind, Scope, Support, Synonym, ValidValues};
 pub use effective::{ConfigDescription, Layers, Source, SynonymValue, Values};
 pub use features::{
-    ELR_VERSION, Features, GROUP_VERSION, KRAFT_VERSION, METADATA_VERSION, METADATA_VERSION_3_7,
-    METADATA_VERSION_4_0, METADATA_VERSION_4_3, METADATA_VERSION_4_4, METADATA_VERSION_NETWORK_ACLS,
-    SHARE_VERSION, STREAMS_VERSION, SUPPORTED as SUPPORTED_FEATURES, SupportedFeature, TRANSACTION_VERSION,
+    DURABILITY_VERSION, ELR_VERSION, Features, GROUP_VERSION, KRAFT_VERSION, METADATA_VERSION,
+    METADATA_VERSION_3_7, METADATA_VERSION_4_0, METADATA_VERSION_4_3, METADATA_VERSION_4_4,
+    METADATA_VERSION_NETWORK_ACLS, SHARE_VERSION, STREAMS_VERSION, SUPPORTED as SUPPORTED_FEATURES,
+    SupportedFeature, TRANSACTION_VERSION,
 };
 pub use group::{GROUP, OffsetReset};
 pub use group_settings::{GroupSettings, Timing, check_group_together};

@@ -76,6 +76,11 @@ impl Settings {
         lacks_bucket.then(|| ConfigError::Together(text.to_owned()))
     }
 
+    /// Gives a setting another default. `value` must be valid.
+    pub fn set_default(&mut self, name: &'static str, value: &'static str) {
+        self.values.entry(Str::from_static(name)).or_insert(Str::from_static(value));
+    }
+
     /// The values that the file sets, for [`super::Layers::file`].
     #[must_use]
     pub fn values(&self) -> &Values {

@@ -18,7 +18,7 @@ pub(super) const FLUSHES: &str = "flushes run in the background, and only acks=a
 pub(super) const NEVER: &str = "9223372036854775807";
 pub(super) const ONLY_PRODUCED: &str =
     "it applies to produced records, and never stops compaction or a search by time";
-pub(super) const DURABILITIES: &[&str] = &["replicated", "fsync"];
+pub(super) const DURABILITIES: &[&str] = &["auto", "replicated", "fsync"];
 pub(super) const TRANSPORTS: &[&str] = &["direct", "bucket"];
 const BY_TOPIC: &str = "io.confluent.kafka.serializers.subject.TopicNameStrategy";
 
@@ -69,7 +69,7 @@ pub const TOPIC: &[ConfigDef] = &[
     .topic(&[]),
     flag("klamm.check.records", "true", "Checks each record of a produced batch, as Kafka does. false saves the decompression, but a faulty producer can then write batches that stop consumers or hide records from them. Compacted topics, and batches that get another compression, are always checked.")
         .topic(&[same("klamm.check.records")]),
-    text("klamm.durability", "replicated", OneOf(DURABILITIES), "Guarantee of an acknowledgement with acks=all. replicated: each in-sync replica has the record in memory, as in Kafka. fsync: each in-sync replica has it on disk.")
+    text("klamm.durability", "auto", OneOf(DURABILITIES), "Guarantee of an acknowledgement with acks=all. replicated: each in-sync replica has the record in memory, as in Kafka. fsync: each in-sync replica has it on disk. auto: fsync for a partition that has min.insync.replicas of its replicas in one rack, or all of them, and otherwise replicated.")
         .topic(&[same("klamm.durability")]),
     long(crate::MAX_IDLE, "-1", BetweenOr(1000, i64::MAX, -1), "Longest time without a write to any partition of the topic. After it the health check idle-topic fails. With -1 the check judges the topic by its own past.")
         .topic(&[]),

@@ -90,6 +90,8 @@ pub struct TopicSettings {
     /// Records are flushed before they are acknowledged with `acks=all`: `klamm.durability` is `fsync`, or a flush
     /// limit allows no unflushed record, or there is any such limit without `klamm.flush.periodic`.
     pub fsync: bool,
+    /// `klamm.durability` is `auto`, so the racks of a partition can ask for the same.
+    pub fsync_within_rack: bool,
     /// `None` is no limit.
     pub flush_messages: Option<i64>,
     /// `None` is no limit.
@@ -173,6 +175,7 @@ impl TopicSettings {
             fsync: reader.text("klamm.durability") == "fsync"
                 || flushes_each(flush_messages, 1)
                 || flushes_each(flush_ms, 0),
+            fsync_within_rack: reader.text("klamm.durability") == "auto",
             flush_messages,
             flush_ms,
             throttled_leaders: reader.replicas("leader.replication.throttled.replicas"),

@@ -79,7 +79,11 @@ fn copied_values(
 ) -> Result<Properties, Problem> {
     let mut copied = Vec::new();
     for entry in entries {
-        if (with_defaults || entry.source == ConfigSource::Topic) && !excluded.matches(&entry.name)? {
+        // Klamm's default follows from the racks of each cluster.
+        let is_local = entry.name == "klamm.durability" && entry.source == ConfigSource::Default;
+        let is_wanted = (with_defaults && !is_local) || entry.source == ConfigSource::Topic;
+
+        if is_wanted && !excluded.matches(&entry.name)? {
             copied.push(entry);
         }
     }

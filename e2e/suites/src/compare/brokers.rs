@@ -44,7 +44,9 @@ impl Brokers {
                 let path = folder.display().to_string();
                 let dirs =
                     if has_two_dirs { format!("log.dirs={path}/data,{path}/data-2") } else { String::new() };
-                let broker = Broker::start(kind, &folder, &format!("{SETTINGS}\n{dirs}"))?;
+                // Otherwise a fetch could come between an answer to acks=1 and the sync.
+                let durability = if kind.name() == "klamm" { "klamm.durability=replicated" } else { "" };
+                let broker = Broker::start(kind, &folder, &format!("{SETTINGS}\n{dirs}\n{durability}"))?;
                 let port = broker.bootstrap().rsplit_once(':').and_then(|(_, port)| port.parse().ok());
                 let player = Player::new(Peer::new(port.context("an address has a port")?, apis), path)?;
                 Ok((broker, player))

@@ -60,6 +60,12 @@ const KNOWN: &[Known] = &[
     },
     Known {
         api: "ApiVersions",
+        path: "Features[]",
+        applies: |_, _, klamm| klamm["Name"] == "klamm.durability.version",
+        reason: "a feature that only Klamm has",
+    },
+    Known {
+        api: "ApiVersions",
         path: "SupportedFeatures[].MinVersion",
         applies: |_, kafka, klamm| *kafka == 7 && *klamm == 19,
         reason: "Klamm's metadata.version begins with 3.7",

@@ -56,6 +56,26 @@ fn a_topic_gets_its_replicas_before_the_first_broker_restarts() {
 }
 
 #[test]
+fn an_upgrade_from_before_the_default_durability_names_its_cost() {
+    let warnings = |feature_levels: u32, change: Value| {
+        let mut fake = FakeCluster::ready(THREE);
+        let before = fake.observed.clone();
+        fake.change_spec(change);
+
+        let mut accepted = before.accepted.unwrap();
+        accepted.feature_levels = feature_levels.try_into().ok();
+        let current = Some((&before.cluster, &accepted));
+        let effects =
+            preview(&fake.observed.cluster, current, &before.defaults, || Err(String::new())).unwrap();
+        effects.iter().filter(|one| one.detail.contains("waits for the disk")).count()
+    };
+    assert_eq!(warnings(41, json!({})), 1);
+    assert_eq!(warnings(41, json!({"config": {"klamm.durability": "replicated"}})), 0);
+    assert_eq!(warnings(41, json!({"version": "earlier"})), 0);
+    assert_eq!(warnings(42, json!({})), 0);
+}
+
+#[test]
 fn effects_are_predicted() {
     let check = |change, expected: &[&str]| check_from(THREE, json!([]), change, expected);
     check(json!({"rollout": {"soak": "1m"}}), &[]);

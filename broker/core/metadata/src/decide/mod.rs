@@ -15,6 +15,7 @@ mod create_topics;
 mod delegation_tokens;
 mod delete_topics;
 mod directories;
+mod durability;
 mod elect;
 mod fencing;
 mod follow_up;
@@ -68,6 +69,7 @@ pub use delegation_tokens::{
 };
 pub use delete_topics::{check_deletion_is_enabled, delete_topic};
 pub use directories::assign_directory;
+pub use durability::{changes_durability, waits_for_disk};
 pub use elect::{ElectionResult, ElectionType, elect_leaders, rebalance_leaders};
 pub use fencing::{
     FencingStep, Heartbeat, HeartbeatAnswer, fence_and_follow_up, fence_broker, fence_in_steps, heartbeat,

@@ -204,6 +204,8 @@ impl Backup {
         let described = layers.describe_topic(&Values::new()).into_iter();
         let mut defaults: Values = described.filter_map(|one| Some((one.name, one.value?))).collect();
         defaults.remove(MIN_IN_SYNC); // it has to fit the number of brokers
+        // It follows from the racks of each cluster.
+        defaults.retain(|name, value| *name != keys::KLAMM_DURABILITY.name || *value != "auto");
 
         let minutes = layers.read(keys::OFFSETS_RETENTION_MINUTES).to_string();
         defaults.insert(keys::OFFSETS_RETENTION_MINUTES.name.into(), minutes.into());
@@ -233,6 +235,8 @@ impl Backup {
             .settings_of_topics()
             .filter(|(topic, name, _)| topic.is_empty() && !OF_THE_CLUSTER.contains(&name.as_str()))
             .filter(|(_, name, value)| here.get(*name) != Some(value))
+            // whether replication is enough depends on the racks here
+            .filter(|(_, name, value)| *name != keys::KLAMM_DURABILITY.name || *value == "fsync")
             .map(|(_, name, value)| (name.clone(), value.clone()))
             .collect();
 

@@ -3,8 +3,8 @@
 use super::{loggers, resource};
 use crate::api::{call::Call, limits::remove_repeated, private};
 use klamm_metadata::{
-    Image, ResourceKind,
-    decide::{Refused, check_legal},
+    Image, Resource, ResourceKind,
+    decide::{Refused, check_legal, waits_for_disk},
 };
 use klamm_protocol::{
     DescribeConfigsRequest, DescribeConfigsResponse, ErrorCode,
@@ -14,7 +14,7 @@ use klamm_protocol::{
     },
 };
 use klamm_security::acl::Operation;
-use klamm_settings::{ConfigDescription, Layers, Scope, Source, SynonymValue};
+use klamm_settings::{ConfigDescription, Layers, Scope, Source, SynonymValue, TopicSettings, keys};
 use klamm_types::{BrokerId, Str};
 use std::sync::Arc;
 
@@ -64,6 +64,28 @@ fn describe_allowed(
     describe(image, layers, call.broker.node.id, one)
 }
 
+/// Shows the default durability as what it means for the topic. It stays `auto` if the partitions differ.
+pub(in crate::api) fn describe_topic(
+    image: &Image,
+    layers: Layers<'_>,
+    name: &Str,
+) -> Vec<ConfigDescription> {
+    let own = image.config(&Resource::topic(name.clone()));
+    let mut all = layers.describe_topic(own);
+
+    let durability = all.iter_mut().find(|one| one.name == keys::KLAMM_DURABILITY.name);
+    if let Some(durability) = durability.filter(|one| one.source == Source::Default)
+        && let Some(topic) = image.topic(name)
+    {
+        let settings = TopicSettings::of(own, layers);
+        let waiting = topic.partitions.iter().filter(|one| waits_for_disk(image, &settings, one)).count();
+        if waiting == 0 || waiting == topic.partitions.len() {
+            durability.value = Some(Str::from_static(if waiting == 0 { "replicated" } else { "fsync" }));
+        }
+    }
+    all
+}
+
 /// Describes the settings of a resource, all or those that the request names.
 fn describe(
     image: &Image,
@@ -78,7 +100,7 @@ fn describe(
             check_legal(name)?;
             return Err(Refused::unknown_topic(name));
         }
-        ResourceKind::Topic => layers.describe_topic(image.config(&resource)),
+        ResourceKind::Topic => describe_topic(image, layers, name),
         ResourceKind::Group if name.is_empty() => {
             return Err(Refused::new(ErrorCode::InvalidRequest, "Group name must not be empty"));
         }

@@ -160,7 +160,7 @@ fn parse(topic: &CreatableTopic) -> NewTopic {
 
 pub(super) fn created(image: &Image, layers: Layers<'_>, name: &Str) -> CreatableTopicResult {
     let Some(topic) = image.topic(name) else { return CreatableTopicResult::default() };
-    let configs = layers.describe_topic(image.config(&klamm_metadata::Resource::topic(name.clone())));
+    let configs = crate::api::cluster::describe_configs::describe_topic(image, layers, name);
     CreatableTopicResult {
         name: name.clone(),
         topic_id: topic.id.0,

@@ -69,6 +69,7 @@ impl Node {
             ("node.id", node_id.as_str()),
             ("log.dirs", directory.as_str()),
             ("listeners", "PLAINTEXT://127.0.0.1:0"),
+            ("klamm.durability", "replicated"), // these brokers have no tasks that flush
         ];
         let settings = Settings::new(fixed.into_iter().chain(more.iter().copied())).expect("they are valid");
         let voters = InitialVoters::Standalone;

@@ -33,7 +33,7 @@ pub(super) const STORAGE: &[ConfigDef] = &[
     flag("delete.topic.enable", "true", "Allows the deletion of topics."),
     flag("klamm.check.records", "true", "Default of the topic setting klamm.check.records.")
         .cluster_wide(),
-    text("klamm.durability", "replicated", OneOf(DURABILITIES), "Default of the topic setting klamm.durability.")
+    text("klamm.durability", "auto", OneOf(DURABILITIES), "Default of the topic setting klamm.durability.")
         .cluster_wide(),
     flag(
         "klamm.flush.periodic",

@@ -25,6 +25,9 @@ use std::collections::BTreeSet;
 /// Estimate for the start or restart of a broker whose image is on its node.
 const START_SECONDS: u64 = 5;
 
+/// [`Accepted::feature_levels`] of the last release without `klamm.durability.version`.
+const LEVELS_BEFORE_DURABILITY: u32 = 41;
+
 /// One effect of a change.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Effect {
@@ -83,6 +86,7 @@ pub fn preview(
     effects.extend(revocations(&before, &after));
     effects.extend(access::changes(&before, &after));
     effects.extend(abandoned_bucket(&before, &after));
+    effects.extend(new_durability(accepted, &after, defaults));
     effects.extend(console_change(Some(&before), &after));
     let live = live_settings::changed(accepted, &after.accepted);
     if !live.is_empty() {
@@ -144,6 +148,18 @@ fn abandoned_bucket(before: &ValidatedCluster, after: &ValidatedCluster) -> Opti
     let [old, new] = [before, after].map(|one| bucket::BUCKET.place(&one.accepted.spec));
     let detail = format!("the backup in {} ends, and records that are only there become unreadable", old?);
     (old != new).then(|| effect("warn", detail, 0)).or_else(|| shortened_history(before, after))
+}
+
+/// The operator raises the feature levels at the end of the upgrade, and `klamm.durability=auto` begins with them.
+fn new_durability(accepted: &Accepted, after: &ValidatedCluster, defaults: &Defaults) -> Option<Effect> {
+    let is_pending = after.version == defaults.version
+        && accepted.feature_levels.is_some_and(|levels| levels.get() == LEVELS_BEFORE_DURABILITY);
+    let is_chosen = after.accepted.spec.config.iter().any(|config| config.0.contains_key("klamm.durability"));
+    let detail = "once this upgrade is final, acks=all waits for the disk if one rack has min.insync.replicas of a \
+                  partition's replicas, which adds a few milliseconds and limits bursts to the disk's rate; three \
+                  zones with min.insync.replicas=2 avoid that, and so does klamm.durability: replicated in spec.config";
+
+    (is_pending && !is_chosen).then(|| effect("warn", detail.to_owned(), 0))
 }
 
 fn shortened_history(before: &ValidatedCluster, after: &ValidatedCluster) -> Option<Effect> {
