@@ -31,7 +31,8 @@ WARM_ROUND_S = 4
 # A cut comes at most this long after the first acknowledgements.
 CUT_WITHIN_S = 5
 
-DURABILITIES = ["replicated", "fsync"]
+# Without racks the default, auto, means fsync. A program from before that default needs fsync by name.
+DURABILITIES = ["replicated", "auto", "fsync"]
 
 # The columns of a table's line, with their values.
 Figures = dict[str, float]
@@ -191,7 +192,7 @@ class Benchmark:
             self.out.record(run.system.name, f"{label}: {column}", value)
 
         has_lost = any(figures.get(f"Lost {kind}") for kind in KINDS)
-        assert not (has_lost and run.system.durability == "fsync"), "acknowledged writes are lost"
+        assert not (has_lost and run.system.durability in ("fsync", "auto")), "acknowledged writes are lost"
 
     def print_tables(self) -> None:
         write_back_s = int(Path("/proc/sys/vm/dirty_expire_centisecs").read_text()) / 100
@@ -212,7 +213,7 @@ def parse_options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("rows", nargs="*", default=list(ROWS), help=f"rows to measure: {', '.join(ROWS)}")
     parser.add_argument("--file-system", action="append", choices=list(MKFS), help="default: all")
-    parser.add_argument("--durability", action="append", choices=DURABILITIES, help="default: both")
+    parser.add_argument("--durability", action="append", choices=DURABILITIES, help="default: replicated and auto")
     parser.add_argument("--rounds", type=int, default=1, help="measurements of each server in each row")
     parser.add_argument("--seconds", type=float, default=40, help="duration of a load")
     parser.add_argument("--scale", type=float, default=1, help="factor for the rates of the loads")
@@ -223,7 +224,7 @@ def parse_options() -> argparse.Namespace:
     parser.add_argument("--out", default="bench.jsonl", help="file for all results")
     options = parser.parse_args()
     options.file_system = options.file_system or list(MKFS)
-    options.durability = options.durability or DURABILITIES
+    options.durability = options.durability or DURABILITIES[:2]
 
     for name in set(options.rows) - ROWS.keys():
         parser.error(f"there is no row {name}; the rows are {', '.join(ROWS)}")

@@ -145,6 +145,23 @@ def scale(results: Results) -> str:
     return "\n".join(lines)
 
 
+def on_disks(figures: list[Figure]) -> Callable[[Results], str]:
+    def table(results: Results) -> str:
+        lines = [f"| One broker, `acks=all` | Klamm, default | Klamm, `replicated` | {results.kafka}, default |"]
+        lines.append("|---|--:|--:|--:|")
+
+        for figure in figures:
+            cells = (cell(results, broker, figure) for broker in ("Klamm, auto", "Klamm, replicated", "Kafka"))
+            lines.append(f"| {figure.title} | {' | '.join(cells)} |")
+        return "\n".join(lines)
+
+    return table
+
+
+def disk_load(title: str, shape: str) -> list[Figure]:
+    return [Figure(f"{title}: {name}", f"Load on ext4: {shape}: {name}, ms", "ms") for name in ("p50", "p99")]
+
+
 RECOVERY = "restart after SIGKILL until all 16 partitions are readable and writable, s"
 SHORT_SESSION = ", session 600 ms"
 SMALL, PRODUCTION = "one record per request, 64 producers", "production, 16 partitions"
@@ -169,6 +186,11 @@ FIXED_LOADS = [
     *fixed_load("batches of 20 KiB, three replicas", "fixed3s", "fixed3s"),
 ]
 CAPACITIES = [SMALL, "batches of 16 KiB", "batches of 512 KiB", "reading batches of 16 KiB", PRODUCTION]
+ON_DISKS = [
+    *disk_load("20 MB/s to 1,000 partitions", "1,000 partitions, batches of 4 KB"),
+    *disk_load("97 MB/s to 16 partitions", "16 partitions, batches of 64 KB"),
+    Figure("acknowledged records lost in three power cuts", "Power cuts on ext4: one broker: Lost records", ""),
+]
 
 BLOCKS: dict[str, Callable[[Results], str]] = {
     "machine": machine,
@@ -179,6 +201,7 @@ BLOCKS: dict[str, Callable[[Results], str]] = {
     "fixed loads": beside_kafka("Load", FIXED_LOADS),
     "capacity": beside_kafka("Batches per second", [capacity(title) for title in CAPACITIES]),
     "scale": scale,
+    "cloud volume": on_disks(ON_DISKS),
 }
 
 

@@ -37,6 +37,8 @@ group.initial.rebalance.delay.ms=0"""
 KAFKA_SETTINGS = ["num.network.threads=3", "num.io.threads=8", "socket.send.buffer.bytes=102400", "socket.receive.buffer.bytes=102400"]
 # Kafka would otherwise delete the topics of a warm-up a minute later, during the measurement.
 KAFKA_SETTINGS += ["log.segment.delete.delay.ms=100"]
+# Kafka does not wait for the disk. A phase or a row that does says so in its own settings.
+KLAMM_SETTINGS = ["klamm.durability=replicated"]
 # Defaults of Kafka's kafka-run-class.sh and kafka-server-start.sh.
 JVM = [
     *"-Xmx1G -Xms1G -server -XX:+UseG1GC -XX:MaxGCPauseMillis=20 -XX:InitiatingHeapOccupancyPercent=35".split(),
@@ -129,7 +131,7 @@ class Broker(DetachedNode):
         shutil.rmtree(self.folder, ignore_errors=True)
         members = [Member(at + 1, self.ports[2 * at], self.ports[2 * at + 1]) for at in range(self.nodes)]
         shared = SETTINGS.format(replicas=self.nodes, least=min(self.nodes, 2))
-        more = "\n".join([shared, *(KAFKA_SETTINGS if self.name == "Kafka" else []), *settings])
+        more = "\n".join([shared, *(KAFKA_SETTINGS if self.name == "Kafka" else KLAMM_SETTINGS), *settings])
         self.configure(members, more, static_quorum=self.nodes == 1)
         super().format(env={"KLAMM_BROKER": self.program})
 

@@ -70,8 +70,8 @@ struct Disk {
     /// Measure on one file system only
     #[arg(long, value_parser = ["ext4", "xfs"])]
     file_system: Option<String>,
-    /// Klamm's durability; can be repeated (default: both)
-    #[arg(long, value_parser = ["replicated", "fsync"])]
+    /// Klamm's durability; can be repeated (default: replicated and auto)
+    #[arg(long, value_parser = ["replicated", "auto", "fsync"])]
     durability: Vec<String>,
     /// Factor for the rates of the loads (default: 1)
     #[arg(long)]
@@ -174,6 +174,9 @@ fn figures(args: &Args) -> Result<()> {
         };
         run(&part("start recovery peak fixed fixed3s failover many_partitions", true))?;
         run(&part("capacity small medium large read production", false))?;
+
+        let on_ext4 = Disk { file_system: Some("ext4".into()), ..Disk::default() };
+        run(&Args { disk: on_ext4, ..part("disk 1000 bandwidth cuts", false) })?;
     }
 
     shell::run(python("figures.py").arg(&out))
