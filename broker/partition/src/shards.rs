@@ -4,7 +4,7 @@ use super::{ByShard, LogDirs, Outbox, Shard, ShardHandle};
 use klamm_net::ShutdownSignal;
 use klamm_protocol::ErrorCode;
 use klamm_storage::Device;
-use klamm_types::{BrokerId, LeaderEpoch, TopicIdPartition};
+use klamm_types::{BrokerId, LeaderEpoch, Mono, TopicIdPartition};
 use klamm_world::World;
 use std::{
     path::Path,
@@ -19,9 +19,6 @@ use tokio::sync::{Notify, RwLock};
 /// Followers begin to fetch in large groups. Each group changes fetch sessions and ISRs, which costs all brokers much
 /// more than opening a few logs.
 const REPORT_INTERVAL: Duration = Duration::from_secs(5);
-
-/// A slower disk does not hold up a request for the other partitions.
-const OWN_DISK_WAIT_MAX: Duration = Duration::from_secs(1);
 
 /// The log threads and the directories that they share.
 pub struct Shards {
@@ -185,11 +182,18 @@ impl Shards {
         &self.dirs
     }
 
-    /// Waits briefly until the partitions without followers have committed their present records. In Kafka that
-    /// happens with the append, so applications expect a request after their `acks=1` to see the record.
-    pub async fn wait_for_own_disks(&self, world: &World, partitions: Vec<LocalPartition>) {
-        let items = partitions.into_iter().map(|partition| (Ok(partition), ())).collect();
-        let commits = self.run_on_partitions(items, |shard, id, ()| {
+    /// Waits until the partitions without followers have committed their present records. In Kafka that happens with
+    /// the append, so applications expect a request after their `acks=1` to see the record. Those that miss the
+    /// deadline get the error `late`.
+    pub async fn wait_for_own_disks<T>(
+        &self,
+        world: &World,
+        items: &mut [(Result<LocalPartition, ErrorCode>, T)],
+        deadline: Mono,
+        late: ErrorCode,
+    ) {
+        let partitions = items.iter().map(|(partition, _)| (*partition, ())).collect();
+        let commits = self.run_on_partitions(partitions, |shard, id, ()| {
             let now = shard.world.clock.now();
             let partition = shard.leader(id, LeaderEpoch::NONE)?;
             let end = partition.log.end();
@@ -197,8 +201,13 @@ impl Shards {
             Ok(is_behind.then(|| partition.wait_for_commit(now, end)))
         });
 
-        let commits = futures::future::join_all(commits.await.into_iter().flatten().flatten());
-        let _ = world.deadline(world.clock.mono().plus(OWN_DISK_WAIT_MAX), commits).await;
+        for ((partition, _), commit) in items.iter_mut().zip(commits.await) {
+            if let Ok(Some(commit)) = commit
+                && world.deadline(deadline, commit).await.is_err()
+            {
+                *partition = Err(late);
+            }
+        }
     }
 
     /// Runs `work` for each partition on its log thread. The results are in the order of the items.

@@ -16,6 +16,7 @@ mod late_partitions;
 mod lazy_logs;
 mod leases;
 mod metadata_damage;
+mod only_replica;
 mod operations;
 mod producers;
 mod restored_cluster;

@@ -106,7 +106,7 @@ impl Findings {
         };
         if observed.stage.is_some() && observed.topic_settings.values().flatten().any(is_synced) {
             let text = "Kafka does not read the journal of topics that wait for the disk: after a power cut, start \
-                        Klamm and stop it cleanly before a rollback";
+                        Klamm and wait until its replicas are in sync before a rollback";
             self.add(Effect::Changes, "cluster", text);
         }
 

@@ -12,7 +12,7 @@ use klamm_types::{LeaderEpoch, Offset, PartitionIndex, TopicId, TopicIdPartition
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 /// A request with a shorter timeout still waits this long for the disk.
-const CHECKPOINT_WAIT_MIN: Duration = Duration::from_secs(5);
+const DISK_WAIT_MIN: Duration = Duration::from_secs(5);
 
 type Outcome = Result<DeletionProgress, ErrorCode>;
 
@@ -59,13 +59,16 @@ pub async fn handle(call: Arc<Call>, request: DeleteRecordsRequest) -> DeleteRec
 /// Deletes the records on this broker. Then waits for the followers, or for the timeout.
 async fn delete_everywhere(
     call: &Call,
-    items: Vec<(Result<LocalPartition, ErrorCode>, Deletion)>,
+    mut items: Vec<(Result<LocalPartition, ErrorCode>, Deletion)>,
     watch: &Watch,
     timeout: Duration,
 ) -> Vec<Outcome> {
     let (broker, deadline) = (&call.broker, call.arrived.plus(timeout));
-    let partitions = items.iter().filter_map(|(local, _)| local.ok()).collect();
-    broker.shards.wait_for_own_disks(&broker.node.world, partitions).await;
+    let for_disks = call.arrived.plus(timeout.max(DISK_WAIT_MIN));
+    broker
+        .shards
+        .wait_for_own_disks(&broker.node.world, &mut items, for_disks, ErrorCode::RequestTimedOut)
+        .await;
 
     let deleted = broker.shards.run_on_partitions(items.clone(), delete).await;
     let mut outcomes = checkpoint(call, deleted, timeout).await;
@@ -93,7 +96,7 @@ async fn delete_everywhere(
 /// Writes the log starts of each affected directory once. Without that, a crash would bring the records back.
 async fn checkpoint(call: &Call, deleted: Vec<LocalOutcome>, timeout: Duration) -> Vec<Outcome> {
     let broker = &call.broker;
-    let deadline = call.arrived.plus(timeout.max(CHECKPOINT_WAIT_MIN));
+    let deadline = call.arrived.plus(timeout.max(DISK_WAIT_MIN));
     let devices: BTreeMap<_, _> =
         deleted.iter().flatten().map(|(_, device)| (device.path().to_owned(), Arc::clone(device))).collect();
 

@@ -29,6 +29,9 @@ const SPECIAL_FROM: [(i64, i16); 6] = [(-1, 1), (-2, 1), (-3, 7), (-4, 8), (-5, 
 /// The longest wait for the bucket, as Kafka's `remote.list.offsets.request.timeout.ms`.
 const BUCKET_WAIT_MAX: Duration = Duration::from_secs(30);
 
+/// A burst with `acks=1` can be many seconds ahead of the disk. Java clients give up a request after 30 s.
+const DISK_WAIT_MAX: Duration = Duration::from_secs(25);
+
 /// The query for one partition.
 struct OffsetQuery {
     timestamp: Wall,
@@ -72,8 +75,10 @@ pub async fn handle(call: Arc<Call>, request: ListOffsetsRequest) -> ListOffsets
             items.push((local, query));
         }
     }
-    let partitions = Vec::from_iter(items.iter().filter_map(|(local, _)| local.ok()));
-    Box::pin(call.broker.shards.wait_for_own_disks(&call.broker.node.world, partitions)).await;
+
+    let (world, deadline) = (&call.broker.node.world, call.arrived.plus(DISK_WAIT_MAX));
+    let late = ErrorCode::OffsetNotAvailable;
+    Box::pin(call.broker.shards.wait_for_own_disks(world, &mut items, deadline, late)).await;
 
     let local = call.broker.shards.run_on_partitions(items, find).await;
     let mut outcomes = Box::pin(search_bucket(&call, &request, local)).await.into_iter();
