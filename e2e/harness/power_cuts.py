@@ -13,11 +13,11 @@ from collections.abc import Iterable
 from contextlib import ExitStack, closing
 from pathlib import Path
 
-from confluent_kafka import Consumer, Producer, TopicPartition
+from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicPartition
 
 from harness.klamm import Cluster
 from harness.model_disk import ModelDisk, cut_power
-from harness.processes import Process
+from harness.processes import Process, eventually
 
 # The first two are also the names of their topics.
 RECORDS, TRANSACTIONS, OFFSETS = KINDS = ("records", "transactions", "offsets")
@@ -64,9 +64,25 @@ def group_member(settings: dict) -> Consumer:
     return Consumer(settings | {"group.id": OFFSETS, "enable.auto.commit": False})
 
 
+def committed_offset(consumer: Consumer) -> int:
+    """Waits for the coordinator. librdkafka gives up after NOT_COORDINATOR from a Kafka that has just started."""
+
+    def ask() -> list[TopicPartition]:
+        try:
+            return consumer.committed([TopicPartition(RECORDS, 0)], TIMEOUT_S)
+        except KafkaException as failure:
+            if failure.args[0].code() != KafkaError.NOT_COORDINATOR:
+                raise
+            return []
+
+    [committed] = eventually("the coordinator answers", ask)
+    assert not committed.error, committed.error
+    return committed.offset
+
+
 def commit_offsets(settings: dict, numbers: Iterable[int]) -> None:
     consumer = group_member(settings)
-    consumer.committed([TopicPartition(RECORDS, 0)], TIMEOUT_S)  # waits for the coordinator
+    committed_offset(consumer)
 
     for number in numbers:
         [result] = consumer.commit(offsets=[TopicPartition(RECORDS, 0, number)], asynchronous=False)
@@ -105,9 +121,8 @@ class PowerCuts:
         self.lost[TRANSACTIONS] |= self.acknowledged[TRANSACTIONS] - self.stored(TRANSACTIONS, copies=PARTITIONS)
 
         with closing(group_member(self.cluster.client_settings())) as consumer:
-            [committed] = consumer.committed([TopicPartition(RECORDS, 0)], TIMEOUT_S)
-        assert not committed.error, committed.error
-        self.lost[OFFSETS] |= {number for number in self.acknowledged[OFFSETS] if number > committed.offset}
+            committed = committed_offset(consumer)
+        self.lost[OFFSETS] |= {number for number in self.acknowledged[OFFSETS] if number > committed}
 
     def cut_under_load(self, seconds: float) -> None:
         """The loads end before the restart, so that no retry replaces a lost write."""
