@@ -100,6 +100,8 @@ pub struct ReadResult {
     pub omitted_bytes: u32,
     pub high_watermark: Offset,
     pub last_stable: Offset,
+    /// In a partition without followers, the end of the records with `acks=0` or `acks=1`. Otherwise `NONE`.
+    pub acknowledged_end: Offset,
     pub log_start: Offset,
     /// The end of the last common epoch, if the follower's log differs (KIP-595). Then there are no records.
     pub diverging: Option<EpochEndOffset>,
@@ -130,6 +132,7 @@ impl ReadResult {
             omitted_bytes: 0,
             high_watermark,
             last_stable: Offset::NONE,
+            acknowledged_end: Offset::NONE,
             log_start,
             diverging: None,
             preferred: None,
@@ -142,6 +145,16 @@ impl ReadResult {
             consumed: None,
             fetched: None,
         }
+    }
+
+    /// The high watermark and the last stable offset of a response.
+    ///
+    /// Kafka's only replica commits a record with its append, so consumers stop at these offsets and expect to have all
+    /// that was acknowledged. They must go on fetching while such records wait for the disk.
+    #[must_use]
+    pub fn reported_ends(&self) -> (Offset, Offset) {
+        let end = self.high_watermark.max(self.acknowledged_end);
+        (end, if self.last_stable == self.high_watermark { end } else { self.last_stable })
     }
 
     /// Counts the fetch and the records sent to a consumer. A read does not, because a waiting fetch repeats it.
@@ -212,6 +225,9 @@ impl Partition {
         match &mut result {
             Ok(read) => {
                 read.fetched = Some(Arc::clone(&self.counters));
+                if self.replica.is_leader() && !self.replica.has_followers() {
+                    read.acknowledged_end = self.acknowledged_end.min(self.log.end());
+                }
                 if item.takes_bytes {
                     self.log.note_reader(item.fetch.offset, recent);
                     self.take_from_memory(now, item, room, read);

@@ -211,6 +211,7 @@ impl Partition {
             };
             self.apply_event(now, Event::Await { end, token });
         } else {
+            self.acknowledged_end = self.acknowledged_end.max(appended.last_offset.plus(1));
             queued.pending.complete(queued.slot, Ok(produced));
         }
     }

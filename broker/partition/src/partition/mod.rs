@@ -49,6 +49,8 @@ pub struct Partition {
     pub(super) counters: Arc<TopicCounters>,
     /// When `flush.ms` is over for the oldest record that no flush has begun for.
     pub(super) flush_due: Option<Mono>,
+    /// The end of the last batch that has not waited for its commit.
+    pub(super) acknowledged_end: Offset,
     queued: Vec<QueuedBatch>,
     /// Batches that arrive during a hand-over.
     held: Vec<QueuedBatch>,
@@ -98,6 +100,7 @@ impl Partition {
             gap: GapTimer::default(),
             traffic: TrafficMeter::default(),
             flush_due: None,
+            acknowledged_end: Offset::NONE,
             queued: Vec::new(),
             held: Vec::new(),
             sequence_refusals: SequenceRefusals::default(),

@@ -231,7 +231,7 @@ pub(super) async fn list_offset(
 }
 
 /// Fetches once, without a fetch session.
-async fn fetch(
+pub(super) async fn fetch(
     client: &mut Client,
     (index, epoch): (i32, i32),
     offset: i64,

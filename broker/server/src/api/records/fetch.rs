@@ -284,16 +284,19 @@ fn partition_data(
 ) -> PartitionData {
     let blank = PartitionData { partition_index: key.partition.0, ..Default::default() };
     match outcome {
-        Ok(read) => PartitionData {
-            high_watermark: read.high_watermark.0,
-            last_stable_offset: read.last_stable.0,
-            log_start_offset: read.log_start.0,
-            diverging_epoch: read.diverging.unwrap_or_default(),
-            preferred_read_replica: read.preferred.unwrap_or(BrokerId::NONE).0,
-            aborted_transactions,
-            records: Some(Records::from(read.records)),
-            ..blank
-        },
+        Ok(read) => {
+            let (high_watermark, last_stable) = read.reported_ends();
+            PartitionData {
+                high_watermark: high_watermark.0,
+                last_stable_offset: last_stable.0,
+                log_start_offset: read.log_start.0,
+                diverging_epoch: read.diverging.unwrap_or_default(),
+                preferred_read_replica: read.preferred.unwrap_or(BrokerId::NONE).0,
+                aborted_transactions,
+                records: Some(Records::from(read.records)),
+                ..blank
+            }
+        }
         Err(error) => {
             let stale = matches!(error, ErrorCode::NotLeaderOrFollower | ErrorCode::FencedLeaderEpoch)
                 && call.version >= LEADER_FROM;

@@ -259,7 +259,8 @@ pub(super) fn summary_of(outcome: &Outcome) -> (ReportedOffsets, ReadOutcome) {
                 _ if read.at_end => ReadOutcome::Empty,
                 _ => ReadOutcome::NoRoom,
             };
-            (ReportedOffsets { high_watermark: read.high_watermark, log_start: read.log_start }, kind)
+            let (high_watermark, _) = read.reported_ends();
+            (ReportedOffsets { high_watermark, log_start: read.log_start }, kind)
         }
         Err(_) => {
             (ReportedOffsets { high_watermark: Offset::NONE, log_start: Offset::NONE }, ReadOutcome::Error)

@@ -29,6 +29,9 @@ const SPECIAL_FROM: [(i64, i16); 6] = [(-1, 1), (-2, 1), (-3, 7), (-4, 8), (-5, 
 /// The longest wait for the bucket, as Kafka's `remote.list.offsets.request.timeout.ms`.
 const BUCKET_WAIT_MAX: Duration = Duration::from_secs(30);
 
+/// The timestamps that ask for the start of the log, which no new record changes.
+const STARTS: [Wall; 2] = [Wall(-2), Wall(-4)];
+
 /// A burst with `acks=1` can be many seconds ahead of the disk. Java clients give up a request after 30 s.
 const DISK_WAIT_MAX: Duration = Duration::from_secs(25);
 
@@ -76,9 +79,11 @@ pub async fn handle(call: Arc<Call>, request: ListOffsetsRequest) -> ListOffsets
         }
     }
 
-    let (world, deadline) = (&call.broker.node.world, call.arrived.plus(DISK_WAIT_MAX));
-    let late = ErrorCode::OffsetNotAvailable;
-    Box::pin(call.broker.shards.wait_for_own_disks(world, &mut items, deadline, late)).await;
+    if items.iter().any(|(_, query)| !STARTS.contains(&query.timestamp)) {
+        let (world, deadline) = (&call.broker.node.world, call.arrived.plus(DISK_WAIT_MAX));
+        let late = ErrorCode::OffsetNotAvailable;
+        Box::pin(call.broker.shards.wait_for_own_disks(world, &mut items, deadline, late)).await;
+    }
 
     let local = call.broker.shards.run_on_partitions(items, find).await;
     let mut outcomes = Box::pin(search_bucket(&call, &request, local)).await.into_iter();

@@ -1,7 +1,11 @@
 //! A partition without followers, whose records wait for the disk.
 
 use super::{Client, Durability, Layout, SETTLE, Setup, TOPIC, high_watermark, require};
-use crate::{Simulation, Violation, broker::consumer::list_offset, run_once};
+use crate::{
+    Simulation, Violation,
+    broker::consumer::{EARLIEST, fetch, list_offset},
+    run_once,
+};
 use klamm_protocol::{
     DeleteRecordsRequest, ErrorCode,
     delete_records_request::{DeleteRecordsPartition, DeleteRecordsTopic},
@@ -19,6 +23,11 @@ async fn end_is_read_after_a_burst(simulation: Simulation) -> Result<(), Violati
     setup.produce(leader, "unsynced", 1).await;
 
     let mut client = Client::connect(&setup.world, leader.host.name()).await.unwrap();
+    let start = list_offset(&mut client, (0, -1), EARLIEST).await.ok();
+    let fetched = fetch(&mut client, (0, -1), 0, ("", 0), false).await.ok();
+    let ends = fetched.map(|fetched| (fetched.next, fetched.high_watermark));
+    require(start == Some(0) && ends == Some((0, 1)), "a consumer does not wait for an acknowledged record")?;
+
     let end = high_watermark(&mut client, (0, -1)).await.ok();
     require(end == Some(1), "the end offset lacks an acknowledged record")?;
 
@@ -31,7 +40,7 @@ async fn end_is_read_after_a_burst(simulation: Simulation) -> Result<(), Violati
     let has_failed = response.topics[0].partitions[0].error_code == ErrorCode::RequestTimedOut.code();
 
     simulation.sleep(SETTLE).await;
-    let start = list_offset(&mut client, (0, -1), -2).await.ok();
+    let start = list_offset(&mut client, (0, -1), EARLIEST).await.ok();
     require(has_failed && start == Some(0), "a deletion of all records has taken only a part")
 }
 
