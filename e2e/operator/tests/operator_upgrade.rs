@@ -108,7 +108,13 @@ async fn upgrade(space: &Space) -> Result<()> {
     ensure!(offsets.lines().count() == 6, "{offsets}");
     let copied = admin.tool("kafka-get-offsets", &["--topic", "copied"]).await?;
     ensure!(copied.trim() == "copied:0:2", "the source has not sent its two lines once: {copied}");
-    Ok(())
+
+    admin.tool("kafka-topics", &["--create", "--topic", "alone", "--replication-factor", "1"]).await?;
+    poll::until("the default durability begins", async || {
+        let settings = admin.tool("kafka-configs", &["--describe", "--all", "--topic", "alone"]).await?;
+        Ok(settings.contains("klamm.durability=fsync"))
+    })
+    .await
 }
 
 async fn wait_connectors(connect: &Connect<'_>) -> Result<()> {
