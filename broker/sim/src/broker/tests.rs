@@ -206,7 +206,6 @@ const MUTANTS: &[(Mutant, &str, Range<u64>)] = &[
     (mutants::SkipCrcInRecovery, "lossy", 0..20),
     (mutants::RecoveryPointBeforeSync, "lossy", 0..20),
     (mutants::CountUnsyncedRecords, "durable", 0..20),
-    (mutants::AssumeOpenedLogIsSynced, "durable", 100..200),
     (mutants::AcknowledgeBeforeJournalSync, "durable", 0..10),
     (mutants::ReuseJournalBeforeFlush, "durable", 80..100),
     (mutants::KeepJournalSalt, "durable", 0..40),

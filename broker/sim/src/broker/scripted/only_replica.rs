@@ -1,10 +1,10 @@
 //! A partition without followers, whose records wait for the disk.
 
-use super::{Client, Durability, Layout, SETTLE, Setup, TOPIC, high_watermark, require};
+use super::{Client, Durability, Layout, SETTLE, Setup, TOPIC, check, has_record, high_watermark, require};
 use crate::{
     Simulation, Violation,
     broker::consumer::{EARLIEST, fetch, list_offset},
-    run_once,
+    mutants, run_once,
 };
 use klamm_protocol::{
     DeleteRecordsRequest, ErrorCode,
@@ -49,4 +49,29 @@ fn end_offsets_and_deletions_include_records_with_acks_1() {
     for seed in 0..2 {
         assert_eq!(run_once(seed, end_is_read_after_a_burst, false).result, Ok(()));
     }
+}
+
+/// A kill leaves a record in the page cache. It is too large for the journal.
+async fn power_fails_after_a_kill(simulation: Simulation) -> Result<(), Violation> {
+    let setup = Setup::start_with_layout(&simulation, Layout::single(Durability::Fsync)).await;
+    let leader = setup.create_topic("delete").await;
+    setup.produce(leader, "first", -1).await;
+
+    let large = "large".repeat(8_000);
+    leader.host.stall_disk(BACKLOG);
+    setup.produce(leader, &large, 1).await;
+    leader.host.kill();
+    leader.host.stall_disk(Duration::ZERO);
+    leader.host.restart();
+    simulation.sleep(SETTLE).await;
+
+    let mut client = Client::connect(&setup.world, leader.host.name()).await.unwrap();
+    assert_eq!(high_watermark(&mut client, (0, -1)).await.ok(), Some(2));
+    leader.host.power_off();
+    require(has_record(leader, &large), "a committed record is lost")
+}
+
+#[test]
+fn recovered_records_are_committed_after_their_sync() {
+    check(power_fails_after_a_kill, mutants::AssumeOpenedLogIsSynced);
 }
