@@ -37,6 +37,7 @@ pub fn build(programs: &[&str]) -> Result<PathBuf> {
 
     let mut cargo = shell::cargo();
     cargo.current_dir(source).env("CARGO_TARGET_DIR", &target).env("CARGO_PROFILE_DEV_DEBUG", "none");
+    cargo.env("RUSTFLAGS", "--cap-lints=allow"); // this compiler can be newer than the release
     cargo.args(["build", "--locked", "--workspace"]).args(programs.iter().flat_map(|name| ["--bin", name]));
     shell::run(&mut cargo)?;
 
