@@ -86,7 +86,7 @@ class Workload:
             pages = self.pages()
             for key, values in expected.items():
                 found = {node: page[key] for node, page in pages.items() if key in page}
-                assert found == values, key
+                assert found == values, f"{key} is {found}"
             return True
 
         eventually("the metrics have their values", check)
@@ -120,7 +120,7 @@ class Workload:
         consumer.assign([TopicPartition("orders", 0, 0)])
         assert len(consumer.consume(3, 120)) == 3
         consumer.close()
-        self.commit("billing", ("orders", 1, 1), ("single", 0, 0))
+        self.commit("billing", ("single", 0, 0))
 
     def lose_a_broker(self):
         self.cluster.nodes[2].stop()
@@ -146,6 +146,7 @@ def test_each_series_comes_from_the_right_nodes(tmp_path):
 
     klamm.switch("true")
     klamm.write_and_read()
+    klamm.commit("audit", ("orders", 1, 1))
     klamm.commit('a"\\\n', ("single", 0, 9))
     klamm.commit("x" * 256, ("orders", 0, 0))
     klamm.expect(
@@ -154,9 +155,9 @@ def test_each_series_comes_from_the_right_nodes(tmp_path):
             "kafka_topic_partitions topic=single": {2: 1},
             "kafka_topic_partition_current_offset partition=1 topic=orders": {3: 2},
             "kafka_cluster_partition_atminisr partition=1 topic=orders": {2: 0, 3: 1},
-            "kafka_consumergroup_lag consumergroup=billing partition=0 topic=orders": {2: -1},
-            "kafka_consumergroup_lag consumergroup=billing partition=1 topic=orders": {2: 1},
-            "kafka_consumergroup_lag_sum consumergroup=billing topic=orders": {2: 1},
+            "kafka_consumergroup_lag consumergroup=audit partition=0 topic=orders": {2: -1},
+            "kafka_consumergroup_lag consumergroup=audit partition=1 topic=orders": {2: 1},
+            "kafka_consumergroup_lag_sum consumergroup=audit topic=orders": {2: 1},
             r"kafka_consumergroup_lag_sum consumergroup=a\"\\\n topic=single": {2: -7},
             f"{TOPIC_METRICS}messagesin_total topic=orders": {2: 4, 3: 2},
             "kafka_server_raftmetrics_current_state current_state=observer": {3: 1},
@@ -167,6 +168,8 @@ def test_each_series_comes_from_the_right_nodes(tmp_path):
     assert sum(page.get("kafka_controller_kafkacontroller_activecontrollercount", 0) for page in pages.values()) == 1
     assert all(value > 0 for key, value in pages[3].items() if "raftchannel" in key)
 
+    # The follower of orders-1 may not have heard the last high watermark. Alone, it then does not know the end.
+    klamm.cluster.admin("delete_consumer_groups", ["audit"])
     klamm.lose_a_broker()
     klamm.expect(
         {
