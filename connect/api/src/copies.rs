@@ -1,7 +1,11 @@
-//! The sink's side of resync and verify (docs/internals/resync.md). A sink only finds, lists and deletes rows. The
-//! worker decides which.
+//! The sink's side of resync, verify and repair (docs/internals/resync.md). A sink only finds, lists, writes and
+//! deletes rows. The worker decides which.
 
-use crate::{Page, Result, SinkRecord, async_trait};
+use crate::{
+    Page, Result, SinkRecord, async_trait,
+    ranges::{KeyRange, RangeHash},
+};
+use klamm_connect_core::DataError;
 
 /// Identifies a stored row. It is made from the key **as the copy has stored it**, never from a record, so that
 /// collations, padding and rounding do not matter. Only a record for that row may change it; a compaction must not.
@@ -16,6 +20,12 @@ pub struct CopyTable {
     pub key_version: String,
     /// True if a delete event or a tombstone removes its row.
     pub applies_deletes: bool,
+}
+
+/// Tells the records of one [source](crate::SourceTable::writer) from those of any other, also in other clusters.
+#[must_use]
+pub fn writer_name(cluster: &str, topic: &str, source: Option<&str>) -> String {
+    format!("{cluster}/{topic}/{}", source.unwrap_or_default())
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -37,9 +47,11 @@ pub enum Lookup {
     Upsert {
         key: String,
         row: Option<RowId>,
-        /// With [`Depth::Values`], the columns whose stored value is not what this record would store. That includes
-        /// missing columns, but no unavailable values, no Kafka metadata and no columns that only the copy has.
+        /// Beyond [`Depth::Keys`], the columns whose stored value is not that of this record. That includes missing
+        /// columns, but no unavailable values, no Kafka metadata and no columns that only the copy has.
         differing: Vec<String>,
+        /// The fields for which the record leaves out an unchanged value.
+        unavailable: Vec<String>,
     },
     /// A delete event or a tombstone, even if the sink does not apply it.
     Delete {
@@ -56,7 +68,10 @@ pub enum Lookup {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Depth {
     Keys,
+    /// As the sink would store them.
     Values,
+    /// As the record has them, whatever the sink may round or replace. A column must exist also for a null.
+    Exact,
 }
 
 /// The worker calls one task of the sink between its `put`s, so a call should take about a second at most. Other tasks
@@ -72,9 +87,14 @@ pub trait Copies: Send {
     /// can be from any partition, have an old schema or key, or come straight from the source with a made-up origin.
     async fn look_up(&mut self, topic: &str, records: &[SinkRecord], depth: Depth) -> Result<Vec<Lookup>>;
 
+    /// Hashes the same columns and keys as the source has. Returns `None` if the copy cannot.
+    async fn hash(&mut self, _topic: &str, _of_source: &RangeHash) -> Result<Option<String>> {
+        Ok(None)
+    }
+
     /// Lists a few thousand rows, in any order. A scan returns each row once that no record touches meanwhile. Only
-    /// one scan runs at a time, and it does not outlast the task.
-    async fn scan(&mut self, topic: &str, after: Option<&str>) -> Result<Page<StoredRow>>;
+    /// one scan runs at a time, and it does not outlast the task. `range` has bounds only if `hash` has answered.
+    async fn scan(&mut self, topic: &str, range: &KeyRange, after: Option<&str>) -> Result<Page<StoredRow>>;
 
     /// Returns those of the rows that exist, at most 10,000, and keeps other tasks from writing them until `delete`.
     /// Only `describe` and `look_up` are called in between, and they must see these rows. So a sink with one writer
@@ -83,6 +103,19 @@ pub trait Copies: Send {
 
     /// Durably deletes some or none of the locked rows, and releases all. It must fail if the lock was lost.
     async fn delete(&mut self, topic: &str, rows: &[RowId]) -> Result<()>;
+
+    /// Prepares to write rows that no partition has, and keeps other tasks from writing or deleting their keys until
+    /// `finish`. Only `describe` and `look_up` are called in between. The offsets of the records are -1.
+    async fn stage(&mut self, topic: &str, records: Vec<SinkRecord>) -> Result<()>;
+
+    /// Durably writes the staged rows if `is_wanted`, and releases them. Returns the cause for each that is refused.
+    async fn finish(&mut self, is_wanted: bool) -> Result<Vec<DataError>>;
+
+    /// True on proof that the table has had no other `writer` ([`writer_name`]). `is_clean` says that each of its
+    /// rows has just been found to be that writer's.
+    async fn has_sole_writer(&mut self, _topic: &str, _writer: &str, _is_clean: bool) -> Result<bool> {
+        Ok(false)
+    }
 
     /// The table equals its source. The task forgets its stored notices that say otherwise. Each task that has a
     /// partition of the topic gets this call.

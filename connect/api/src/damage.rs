@@ -16,6 +16,8 @@ pub struct Damage {
     pub remedies: BTreeMap<String, String>,
     /// By subject.
     pub incidents: BTreeMap<String, Notice>,
+    /// The number of the connector's last acceptance that it has followed.
+    pub accepted: u64,
 }
 
 impl Damage {
@@ -36,6 +38,40 @@ impl Damage {
         self.incidents.len() < INCIDENTS_MAX && self.incidents.insert(subject.to_owned(), notice).is_none()
     }
 
+    /// Removes the incidents and the counts that contain this text, and describes them.
+    pub fn accept(&mut self, text: &str) -> Vec<String> {
+        let mut removed = Vec::new();
+        let mut keeps = |line: String| {
+            let is_named = line.to_lowercase().contains(&text.to_lowercase());
+            removed.extend(is_named.then_some(line));
+            !is_named
+        };
+
+        self.incidents.retain(|_, notice| keeps(notice.problem.clone()));
+        self.misfits.retain(|(cause, field), values| keeps(format!("{values} changed in {field} ({cause})")));
+        removed
+    }
+
+    /// Follows a user's acceptance, and returns false if it has done so before.
+    pub fn follow(&mut self, number: u64, text: &str) -> bool {
+        let is_new = number > self.accepted;
+        if is_new {
+            self.accept(text);
+            self.accepted = number;
+        }
+        is_new
+    }
+
+    /// Adds what another task has found.
+    pub fn merge(&mut self, other: Self) {
+        for ((cause, field), values) in other.misfits {
+            self.add_misfits(&cause, &other.remedies[&cause], &field, values);
+        }
+        for (subject, notice) in other.incidents {
+            self.add_incident(&subject, notice);
+        }
+    }
+
     /// Notes are flat, so each list is a text of JSON.
     pub(crate) fn to_note(&self) -> Position {
         let misfits = self.misfits.iter();
@@ -45,16 +81,22 @@ impl Damage {
         Position::from_iter([
             ("misfits".to_owned(), json!(Vec::from_iter(misfits)).to_string().into()),
             ("incidents".to_owned(), json!(Vec::from_iter(incidents)).to_string().into()),
+            ("accepted".to_owned(), self.accepted.into()),
         ])
     }
 
-    /// Adds what an earlier task has stored. A note that cannot be read becomes an incident.
-    pub fn add_note(&mut self, note: &Position) {
-        if let Err(error) = self.read_note(note) {
+    /// Reads what an earlier task has stored. A note that cannot be read becomes an incident.
+    #[must_use]
+    pub fn of_note(note: &Position) -> Self {
+        let accepted = note.get("accepted").and_then(|number| number.as_u64()).unwrap_or(0);
+        let mut damage = Self { accepted, ..Self::default() };
+
+        if let Err(error) = damage.read_note(note) {
             let problem = format!("the stored report of an earlier task is damaged ({error})");
             let remedy = "Compare the destination with its source.".to_owned();
-            self.add_incident("note", Notice { problem, remedy });
+            damage.add_incident("note", Notice { problem, remedy });
         }
+        damage
     }
 
     fn read_note(&mut self, note: &Position) -> serde_json::Result<()> {

@@ -115,6 +115,11 @@ pub trait Plugin: Send + Sync {
         false
     }
 
+    /// True if these settings make certain what [`SinkTask::replaces_rows`] says.
+    fn replaces_rows(&self, _settings: &Settings) -> bool {
+        false
+    }
+
     /// Answers a GET or HEAD for a path that Connect's API does not have. `connectors` are all of this class.
     async fn get(&self, _path: &[&str], _connectors: &[(Settings, Context)]) -> Option<Reply> {
         None

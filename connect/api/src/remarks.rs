@@ -1,6 +1,6 @@
 //! The reports of a task about its data, while it goes on working.
 
-use crate::{Damage, Position, Result, SourceOffsets};
+use crate::{Damage, Drift, DriftKind, Position, Result, SourceOffsets};
 use std::{
     collections::BTreeMap,
     fmt,
@@ -49,7 +49,7 @@ pub struct Remarked {
 
 /// Clones share their content. The worker shows it in the status, the metrics and the health checks.
 ///
-/// The [`Damage`] stays until a user dismisses it. Notices and facts only outlast
+/// The [`Damage`] stays until a repair or a user's acceptance. Notices and facts only outlast
 /// [`Error::Restart`](crate::Error::Restart), so a new task repeats what still holds.
 #[derive(Clone, Default)]
 pub struct Remarks {
@@ -64,6 +64,8 @@ struct Content {
     /// The changes of the damage that are not stored yet, apart from higher counts.
     news: u64,
     gauges: BTreeMap<Gauge, u64>,
+    /// Those that the worker has not taken yet, each with its last cause.
+    drifts: BTreeMap<(String, DriftKind), String>,
 }
 
 struct Store {
@@ -100,22 +102,46 @@ impl Remarks {
         });
     }
 
-    /// Like [`Remarks::notify`], for an event whose consequences stay. The worker adds how to dismiss it.
+    /// Like [`Remarks::notify`], for an event whose consequences stay. The worker adds how to accept it.
     pub fn record_incident(&self, subject: &str, problem: impl Into<String>, remedy: impl Into<String>) {
         let notice = Notice { problem: problem.into(), remedy: remedy.into() };
         self.change_damage(|damage| damage.add_incident(subject, notice));
     }
 
-    /// An incident after which copies may differ from their source, until a resync or a clean verify. `scope` is the
-    /// [name of the table](crate::SourceTable::name) in a source, and the Kafka topic in a sink.
+    /// An incident after which copies may differ from their source, until a repair or a clean verify. With a `kind`
+    /// it also starts a repair. See [`Drift::scope`].
     pub fn record_drift(
         &self,
         scope: &str,
+        kind: Option<DriftKind>,
         subject: &str,
-        problem: impl Into<String>,
+        problem: String,
         remedy: impl Into<String>,
     ) {
+        kind.into_iter().for_each(|kind| self.suspect(scope, kind, problem.clone()));
         self.record_incident(&format!("{}{subject}", drift_prefix(scope)), problem, remedy);
+    }
+
+    /// Like [`Remarks::record_drift`], without an incident.
+    pub fn suspect(&self, scope: &str, kind: DriftKind, cause: String) {
+        self.lock().drifts.insert((scope.to_owned(), kind), cause);
+    }
+
+    /// The worker stores them before the offsets that pass their events.
+    #[must_use]
+    pub fn take_drifts(&self) -> Vec<Drift> {
+        let drifts = std::mem::take(&mut self.lock().drifts);
+        drifts.into_iter().map(|((scope, kind), cause)| Drift { scope, kind, cause }).collect()
+    }
+
+    /// Returns the problem of an incident from [`Remarks::record_drift`].
+    #[must_use]
+    pub fn find_drift(&self, scope: &str) -> Option<String> {
+        let prefix = drift_prefix(scope);
+        let content = self.lock();
+
+        let mut incidents = content.remarked.damage.incidents.iter();
+        incidents.find(|(subject, _)| subject.starts_with(&prefix)).map(|(_, notice)| notice.problem.clone())
     }
 
     #[must_use]
@@ -176,8 +202,10 @@ impl Remarks {
         });
     }
 
-    pub fn dismiss_damage(&self) {
-        self.lock().remarked.damage = Damage::default();
+    /// See [`Damage::follow`].
+    #[must_use]
+    pub fn accept(&self, number: u64, text: &str) -> bool {
+        self.lock().remarked.damage.follow(number, text)
     }
 
     /// Stores the damage if it has a new field or incident. The worker calls this before it stores offsets, and a task

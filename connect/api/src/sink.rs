@@ -124,6 +124,11 @@ pub trait SinkTask: Send {
         false
     }
 
+    /// True if the destination has one row for each key.
+    fn replaces_rows(&self) -> bool {
+        false
+    }
+
     /// True if a tombstone deletes a row, so that the destination is meant to have only the rows of its source.
     fn deletes_rows(&self) -> bool {
         false

@@ -1,6 +1,6 @@
 //! A task that reads records from another system.
 
-use crate::{Result, SnapshotEvent, TopicPartition};
+use crate::{Result, SnapshotEvent, SourceTable, TopicPartition};
 use async_trait::async_trait;
 use klamm_connect_core::Record;
 use std::{ops::Range, sync::Arc};
@@ -65,6 +65,19 @@ pub trait SourceTask: Send {
     /// Asks for a snapshot of a table under this id, whatever the snapshot mode is. The task ignores it if the table
     /// is not its own, or if that snapshot is under way. Each new task is asked for all snapshots that have not ended.
     fn resync(&mut self, _table: &str, _id: &str) {}
+
+    /// The tables that the task reads now.
+    fn tables(&self) -> &[SourceTable] {
+        &[]
+    }
+
+    /// Asks the task to look for DDL that its log does not show. A repair waits for that before it changes a copy.
+    fn begin_review(&mut self) {}
+
+    /// True until the polls have reported the [drifts](crate::Drift) of all that happened before `begin_review`.
+    fn is_reviewing(&self) -> bool {
+        false
+    }
 
     /// Returns the events up to the end of the last poll. The worker stores them before that poll's offsets.
     fn take_snapshot_events(&mut self) -> Vec<SnapshotEvent> {

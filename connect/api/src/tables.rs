@@ -1,6 +1,6 @@
 //! The source's side of resync and verify (docs/internals/resync.md).
 
-use crate::{Result, async_trait};
+use crate::{Result, async_trait, ranges::RangeHash};
 use klamm_connect_core::Record;
 use serde::{Deserialize, Serialize};
 
@@ -18,6 +18,20 @@ pub struct SourceTable {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub lacks_key: bool,
     pub deletes: Deletes,
+    /// Its copies are repaired only by a command.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_manual: bool,
+    /// The columns that the settings exclude. Only a [`TableReader`] names them.
+    #[serde(skip)]
+    pub excluded: Vec<String>,
+}
+
+impl SourceTable {
+    /// True if its copies can be compared, and the source lets them repair themselves.
+    #[must_use]
+    pub fn is_repaired_unasked(&self) -> bool {
+        self.obstacle.is_none() && !self.lacks_key && !self.is_manual
+    }
 }
 
 /// Says whether the topic of a table gets an event for each deleted row.
@@ -50,8 +64,6 @@ pub enum SnapshotEvent {
         is_same_database: bool,
         /// True if keys may have ended without a delete event. Other consumers than copies then keep them.
         has_missed_deletes: bool,
-        /// True if its only cause is a logged change of a parent row. That can well leave the table empty.
-        is_cascade: bool,
     },
     Ended {
         table: String,
@@ -71,6 +83,9 @@ pub trait TableReader: Send {
 
     /// Returns the next rows in key order, as the records that a snapshot would send: a few thousand, or a few MiB.
     async fn read(&mut self, table: &str, after: Option<&str>) -> Result<Page<Record>>;
+
+    /// Hashes the next rows in the database. Returns `None` unless that has the same values as `read`.
+    async fn hash(&mut self, table: &str, after: Option<&str>) -> Result<Option<RangeHash>>;
 
     /// True once the connector's stored offset has passed every change that the last `read` saw. On an idle database
     /// this must become true within seconds.

@@ -16,6 +16,8 @@ pub enum Trace {
 pub struct Tolerance(Option<Trace>);
 
 impl Tolerance {
+    pub const ALL: Self = Self(Some(Trace::DeadLetter));
+
     #[must_use]
     pub fn of(settings: &Settings) -> Self {
         let trace = match settings.read(&common::DEAD_LETTER_TOPIC) {

@@ -1,8 +1,8 @@
 //! The requests of the REST API. One about something that does not exist fails with 404: see [`crate::optional`].
 
 use crate::{
-    About, Call, Client, Connector, Definition, Error, Expand, Info, Plugin, Resync, ResyncRequest, Settings,
-    Status, Table, Target, Validation, Verification, VerifyRequest,
+    About, AcceptRequest, Call, Client, Connector, Definition, Error, Expand, Info, Plugin, RepairRequest,
+    Resync, ResyncRequest, Settings, Status, Table, Target, Validation, Verification, VerifyRequest,
 };
 use klamm_http::Method;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
@@ -22,6 +22,7 @@ struct Topics {
 
 #[derive(Deserialize)]
 struct Tables<T> {
+    #[serde(alias = "notices")]
     tables: Vec<T>,
 }
 
@@ -160,6 +161,21 @@ impl Client {
         self.tables(Method::GET, path("connectors", name, "/verify"), None)
     }
 
+    /// [`Client::verifications`] has the results.
+    pub fn repair(&self, name: &str, request: &RepairRequest) -> Call<'_, Vec<Verification>> {
+        self.tables(Method::POST, path("connectors", name, "/repair"), Some(json!(request)))
+    }
+
+    /// Returns the last repair of each copy, whether a command has started it or not.
+    pub fn repairs(&self, name: &str) -> Call<'_, Vec<Verification>> {
+        self.tables(Method::GET, path("connectors", name, "/repair"), None)
+    }
+
+    /// Returns the texts of the notices that it has cleared.
+    pub fn accept(&self, name: &str, request: &AcceptRequest) -> Call<'_, Vec<String>> {
+        self.tables(Method::POST, path("connectors", name, "/accept"), Some(json!(request)))
+    }
+
     fn tables<T: DeserializeOwned + 'static>(
         &self,
         method: Method,
@@ -170,7 +186,7 @@ impl Client {
         Box::pin(async {
             match answer.await {
                 Err(Error::Refused { status: 404, message }) if message.starts_with("HTTP 404") => {
-                    let message = "resync and verify need a current version of the native worker".to_owned();
+                    let message = "this needs a current version of the native worker".to_owned();
                     Err(Error::Refused { status: 400, message })
                 }
                 answer => Ok(answer?.tables),

@@ -13,8 +13,8 @@ pub use client::{Client, Login, Options};
 pub use error::{Error, optional};
 pub use klamm_http::client::Credentials;
 pub use resync::{
-    CopyResync, CopyState, Difference, DifferenceKind, Resync, ResyncRequest, ResyncSummary, SnapshotState,
-    Verification, VerifyRequest, VerifyState,
+    AcceptRequest, CopyResync, CopyState, Difference, DifferenceKind, RepairRequest, Resync, ResyncRequest,
+    ResyncSummary, SnapshotState, Verification, VerifyRequest, VerifyState,
 };
 pub use types::{
     About, CheckedSetting, CheckedValue, Connector, Definition, Expand, Info, Plugin, Settings, State,

@@ -1,4 +1,4 @@
-//! The documents of resync and verify, which only the native worker has. It also stores the reports in this form.
+//! The documents of resync, verify and repair, which only the native worker has. It also stores the reports in this form.
 
 use serde::{Deserialize, Serialize};
 use std::fmt;
@@ -93,7 +93,25 @@ pub struct VerifyRequest {
     pub rate: Option<u32>,
 }
 
-/// The last comparison of a copy with its source.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct RepairRequest {
+    /// Without any, all tables are repaired.
+    pub tables: Vec<String>,
+    /// Rows per second and table.
+    pub rate: Option<u32>,
+    /// These sinks delete in spite of any doubt.
+    pub delete_in: Vec<String>,
+}
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct AcceptRequest {
+    /// Only the notices with this text are accepted.
+    pub notice: String,
+}
+
+/// The last comparison of a copy with its source, or its last repair.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Verification {
@@ -103,20 +121,27 @@ pub struct Verification {
     pub table: String,
     pub topic: String,
     pub state: VerifyState,
+    /// Milliseconds since 1970.
+    pub ended_ms: Option<i64>,
+    /// Why it is a repair.
+    pub cause: Option<String>,
     /// Of the source.
     pub rows: u64,
     pub missing: u64,
     pub extra: u64,
     pub changed: u64,
+    /// Those of these rows that a repair has mended.
+    pub written: u64,
+    pub deleted: u64,
     /// The rows that changed again each time that they were compared.
     pub busy: u64,
     pub foreign: u64,
+    /// The columns that the source's settings leave out.
+    pub excluded: Vec<String>,
     /// The first ones of each kind.
     pub differences: Vec<Difference>,
-    /// The cause of a failure, or else the doubts for which a resync would keep the extra rows.
+    /// The cause of a failure, or else why rows stay as they are without consent.
     pub reasons: Vec<String>,
-    /// A doubt about the extra rows that a requested resync overrules.
-    pub warning: Option<String>,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -125,6 +150,8 @@ pub enum VerifyState {
     #[default]
     Running,
     Equal,
+    /// The copy has what its connectors would have written.
+    Repaired,
     Different,
     Skipped,
     Failed,
@@ -173,6 +200,57 @@ impl Resync {
     }
 }
 
+impl Verification {
+    /// The rows that still differ.
+    pub fn left(&self) -> u64 {
+        (self.missing + self.changed + self.extra).saturating_sub(self.written + self.deleted)
+    }
+
+    /// For a repair that is not complete.
+    pub fn describe_left(&self, table: &str) -> String {
+        format!(
+            "the copy of {table} still differs in {}, because {}",
+            rows(self.left()),
+            self.reasons.join(", and ")
+        )
+    }
+
+    /// Its end in UTC, or nothing.
+    pub fn time(&self) -> String {
+        let time = self.ended_ms.and_then(|millis| jiff::Timestamp::from_second(millis / 1000).ok());
+        time.map(|time| time.to_string()).unwrap_or_default()
+    }
+
+    /// A line for each difference and reason, and for all that it has not compared.
+    pub fn details(&self) -> Vec<String> {
+        let mut lines = Vec::new();
+        if let Some(cause) = self.cause.as_ref().filter(|_| self.ended_ms.is_some()) {
+            lines.push(format!("wrote {} and deleted {}, because {cause}", rows(self.written), self.deleted));
+        }
+        lines.extend(self.differences.iter().map(ToString::to_string));
+        lines.extend(self.reasons.iter().cloned());
+
+        for (count, why) in [(self.busy, "that kept changing"), (self.foreign, "of other writers")] {
+            lines.extend((count > 0).then(|| format!("not compared: {} {why}", rows(count))));
+        }
+        if !self.excluded.is_empty() {
+            lines.push(format!("not compared: the excluded columns {}", self.excluded.join(", ")));
+        }
+        lines
+    }
+}
+
+impl VerifyState {
+    /// True if nothing is left to repair.
+    pub fn is_clean(self) -> bool {
+        matches!(self, Self::Equal | Self::Repaired)
+    }
+}
+
+fn rows(count: u64) -> String {
+    format!("{count} {}", if count == 1 { "row" } else { "rows" })
+}
+
 impl CopyState {
     pub fn is_running(self) -> bool {
         matches!(self, Self::Pending | Self::Running)
@@ -186,7 +264,6 @@ impl CopyState {
 
 impl fmt::Display for CopyResync {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let rows = |count: u64| format!("{count} {}", if count == 1 { "row" } else { "rows" });
         let sink = &self.sink;
 
         match self.state {

@@ -96,6 +96,24 @@ impl Distortion {
     }
 }
 
+/// Returns the settings of a connector without those that bring back a changed value of Java's. Keys keep their bytes.
+#[must_use]
+pub fn without_changes(connector: &Settings) -> Settings {
+    let changes_values = |name: &str, value: &str| match name {
+        "bigint.unsigned.handling.mode" => value.eq_ignore_ascii_case("long"),
+        "interval.handling.mode" => value.eq_ignore_ascii_case("numeric"),
+        "event.converting.failure.handling.mode" => true,
+        _ if name.ends_with("replace.null.with.default") => {
+            value.eq_ignore_ascii_case("true") && !name.starts_with("key.converter.")
+        }
+        _ => name == common::ACCEPTED_CHANGES.name,
+    };
+
+    let mut exact = connector.clone();
+    exact.0.retain(|name, value| !changes_values(name, value.trim()));
+    exact
+}
+
 /// Those of one record, each with the path of its field. The path of the whole value is empty.
 #[derive(Debug, Default)]
 pub struct Distortions(pub Vec<(Distortion, String)>);

@@ -8,7 +8,7 @@ pub mod changed;
 pub mod common;
 pub mod dates;
 mod defaults;
-mod distortion;
+pub mod distortion;
 pub mod evolution;
 pub mod file;
 pub mod java;

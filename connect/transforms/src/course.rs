@@ -12,6 +12,8 @@ pub struct Course {
     /// All rows go there.
     pub topic: String,
     pub drops_deletes: bool,
+    /// A field of a row may get another value or name, or be left out.
+    pub changes_values: bool,
     /// Added fields that describe the record and not its row, such as its offset.
     pub metadata: Vec<String>,
 }
@@ -56,7 +58,8 @@ impl Course {
                 self.metadata
                     .extend(fields.map(|field| field.trim().trim_end_matches(['!', '?']).to_owned()));
             }
-            _ => {}
+            "ValueToKey" | "DropHeaders" | "InsertHeader" => {}
+            other => self.changes_values |= !other.ends_with("$Key"),
         }
         Ok(())
     }
@@ -115,10 +118,11 @@ mod tests {
         ] {
             assert_eq!(
                 follow(own),
-                Ok(Course { topic: topic.into(), drops_deletes, metadata: vec![] }),
+                Ok(Course { topic: topic.into(), drops_deletes, ..Course::default() }),
                 "{own}"
             );
         }
+        assert!(follow("type=MaskField$Value fields=ssn").unwrap().changes_values);
         assert_eq!(follow("type=ExtractNewRecordState add.fields=op").unwrap().metadata, ["__op"]);
     }
 }

@@ -22,6 +22,12 @@ pub enum Bug {
     ClaimAllRows,
     /// Verify reports a row that has changed since it was read.
     BlameChangedRow,
+    /// A repair commits its rows without reading the topic once more.
+    WriteWithoutLastLook,
+    /// A repair begins while the source still has records from before its cause.
+    RepairBeforeOlderRecords,
+    /// A comparison looks for extra rows also in the ranges that it has only hashed.
+    SweepHashedRanges,
 }
 
 #[cfg(test)]

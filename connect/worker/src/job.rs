@@ -33,7 +33,6 @@ pub struct Run {
 /// Returns after `stop` is cancelled, even if the job fails before.
 pub async fn run(worker: Arc<Worker>, job: Job, spec: Spec, stop: CancellationToken) -> Job {
     let span = tracing::error_span!("job", connector = job.connector, task = job.task);
-    let restarts = worker.configs.read().restarts(&job);
     let run = Run {
         worker,
         job,
@@ -55,7 +54,7 @@ pub async fn run(worker: Arc<Worker>, job: Job, spec: Spec, stop: CancellationTo
         () = run.keep_publishing_losses(), if run.job.task.is_some() => {}
         () = run.keep_saving_counts(), if run.job.task.is_some() => {}
     }
-    run.close_ledger(restarts).await;
+    run.close_ledger().await;
 
     run.worker.metrics.remove(&run.job);
     run.worker.reports.send_modify(|reports| drop(reports.jobs.remove(&run.job)));

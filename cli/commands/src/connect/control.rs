@@ -1,10 +1,10 @@
-//! `klamm connect pause`, `resume` and `restart`.
+//! `klamm connect pause`, `resume`, `restart` and `accept`.
 
 use super::{Query, client};
 use crate::output;
 use anyhow::{anyhow, bail, ensure};
 use clap::Args;
-use klamm_connect_client::{Client, Error, Status, Target, optional};
+use klamm_connect_client::{AcceptRequest, Client, Error, Status, Target, optional};
 use serde_json::json;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
@@ -30,6 +30,14 @@ pub struct Restart {
     /// Restart only what has failed
     #[arg(long, conflicts_with = "task")]
     only_failed: bool,
+}
+
+#[derive(Args)]
+pub struct Accept {
+    #[command(flatten)]
+    connector: Arguments,
+    /// Clear only the notices with this text, such as the name of a table
+    notice: Option<String>,
 }
 
 pub async fn pause(arguments: &Arguments) -> anyhow::Result<()> {
@@ -97,6 +105,22 @@ pub async fn restart(Restart { connector, task, only_failed }: &Restart) -> anyh
 
     let text = format!("restart of connector {name} requested; `klamm connect status` shows the result");
     output::done(query.output, text, &json!({"connector": name, "task": task, "requested": true}))
+}
+
+pub async fn accept(Accept { connector: Arguments { name, query }, notice }: &Accept) -> anyhow::Result<()> {
+    let worker = client(&query.url, &query.connection)?;
+    worker.info(name).await.map_err(|error| explain(name, error))?;
+
+    let accepted = worker.accept(name, &AcceptRequest { notice: notice.clone().unwrap_or_default() }).await?;
+    ensure!(
+        !accepted.is_empty(),
+        "connector {name} has no such notice about a past event; `klamm connect status` shows its notices, each with \
+         its remedy"
+    );
+
+    let lines =
+        Vec::from_iter(accepted.iter().map(|problem| format!("accepted: {}", output::escape(problem))));
+    output::done(query.output, lines.join("\n"), &json!({"connector": name, "notices": accepted}))
 }
 
 fn explain(name: &str, error: Error) -> anyhow::Error {

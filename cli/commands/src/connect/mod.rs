@@ -10,6 +10,7 @@ mod java;
 mod login;
 mod maven;
 pub mod pending_build;
+mod repair;
 mod repository;
 mod resync;
 mod settings;
@@ -67,7 +68,11 @@ enum Action {
     Resume(control::Arguments),
     /// Restart a connector and its tasks; one that is paused stays paused
     Restart(control::Restart),
-    /// Make the copies of a source's tables equal to them again; shows what it would delete, and acts with --execute
+    /// Clear the notices and the counts of changed values of a connector, without a repair
+    Accept(control::Accept),
+    /// Write the rows in which a copy differs from its source, and publish nothing; shows them, and acts with --execute
+    Repair(repair::Arguments),
+    /// Send all rows of a source's tables again, and make their copies equal to them; shows what it would delete, and acts with --execute
     Resync(resync::Arguments),
     /// Compare the tables of a sink with their source; exits with 1 if they differ
     Verify(verify::Arguments),
@@ -92,6 +97,8 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<()> {
         (Some(Action::Pause(arguments)), _) => control::pause(&arguments).await,
         (Some(Action::Resume(arguments)), _) => control::resume(&arguments).await,
         (Some(Action::Restart(arguments)), _) => control::restart(&arguments).await,
+        (Some(Action::Accept(arguments)), _) => control::accept(&arguments).await,
+        (Some(Action::Repair(arguments)), _) => repair::run(arguments).await,
         (Some(Action::Resync(arguments)), _) => resync::run(arguments).await,
         (Some(Action::Verify(arguments)), _) => verify::run(arguments).await,
         (None, Some(worker)) => {

@@ -7,7 +7,9 @@ use super::{
 use crate::output::{self, Format};
 use anyhow::{bail, ensure};
 use clap::Args;
-use klamm_connect_client::{Client, CopyState, Resync, ResyncRequest, SnapshotState, VerifyRequest};
+use klamm_connect_client::{
+    Client, CopyState, Resync, ResyncRequest, SnapshotState, Verification, VerifyRequest,
+};
 use serde_json::json;
 use std::collections::BTreeSet;
 
@@ -94,6 +96,12 @@ async fn preview(worker: &Client, arguments: &Arguments, waiting: Option<Vec<Res
     verify::print(query.output, &reports)?;
     verify::check_compared(&reports)?;
 
+    tell_deletions(&reports, delete_in);
+    output::progress("Nothing was changed. With --execute, all consumers of the topics get all rows again.");
+    Ok(())
+}
+
+pub fn tell_deletions(reports: &[Verification], delete_in: &[String]) {
     for report in reports.iter().filter(|report| report.extra > 0) {
         let rows = output::counted(report.extra, "row");
         let is_held = !report.reasons.is_empty() && !delete_in.contains(&report.sink);
@@ -101,8 +109,6 @@ async fn preview(worker: &Client, arguments: &Arguments, waiting: Option<Vec<Res
             if is_held { format!(" only with --delete-in {}", report.sink) } else { String::new() };
         output::progress(format_args!("{} would delete {rows} of {}{condition}.", report.sink, report.table));
     }
-    output::progress("Nothing was changed. With --execute, all consumers of the topics get all rows again.");
-    Ok(())
 }
 
 /// A snapshot that replaces one of them takes its place.

@@ -9,46 +9,41 @@ use serde_json::json;
 use std::{collections::BTreeSet, time::Duration};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
-const HEADERS: [&str; 7] = ["TABLE", "SINK", "RESULT", "ROWS", "MISSING", "EXTRA", "CHANGED"];
+const HEADERS: [&str; 8] = ["TABLE", "SINK", "RESULT", "ROWS", "MISSING", "EXTRA", "CHANGED", "TIME"];
 
 #[derive(Args)]
 #[group(id = "verify")]
 pub struct Arguments {
     /// Name of the sink connector, or of a source for all its copies
-    sink: String,
+    pub sink: String,
     /// Tables of the source, such as public.orders; all by default
     #[arg(value_name = "TABLE")]
-    tables: Vec<String>,
-    /// Rows that are read per second and table
-    #[arg(long, default_value_t = 10_000, value_parser = clap::value_parser!(u32).range(1..))]
-    rate: u32,
+    pub tables: Vec<String>,
+    /// Rows that are read per second and table; by default 10000, and no limit for those that the databases hash
+    #[arg(long, value_parser = clap::value_parser!(u32).range(1..))]
+    pub rate: Option<u32>,
     #[command(flatten)]
-    query: Query,
+    pub query: Query,
 }
 
 pub async fn run(Arguments { sink, tables, rate, query }: Arguments) -> anyhow::Result<()> {
     let worker = client(&query.url, &query.connection)?;
-    let reports = compare(&worker, &sink, &VerifyRequest { tables, rate: Some(rate) }).await?;
+    let reports = compare(&worker, &sink, &VerifyRequest { tables, rate }).await?;
     print(query.output, &reports)?;
 
     if let Some(first) = reports.iter().find(|report| report.state == VerifyState::Different) {
-        let resyncs = worker.resyncs(&first.source).await.unwrap_or_default();
-        let last = resyncs.iter().find(|resync| resync.table == first.table);
-        bail!("the copy differs from its source; {}", advise(first, last.map_or("", |resync| &resync.cause)));
+        bail!("the copy differs from its source; {}", advise(first));
     }
     check_compared(&reports)
 }
 
-/// `last_cause` is that of the table's last resync.
-fn advise(report: &Verification, last_cause: &str) -> String {
-    let command = format!("`klamm connect resync {} {}`", report.source, report.table);
+fn advise(report: &Verification) -> String {
+    let command = format!("`klamm connect repair {} {} --execute`", report.sink, report.table);
 
     if report.missing + report.changed == 0 && !report.reasons.is_empty() {
         format!("its extra rows may be wanted, so {command} deletes them only with --delete-in")
-    } else if last_cause.contains("cascaded") {
-        format!("rows that a cascade has changed differ until the next automatic resync, or until {command}")
     } else {
-        format!("{command} repairs it")
+        format!("{command} repairs it, unless a setting of its connectors changes these values")
     }
 }
 
@@ -66,7 +61,14 @@ pub async fn compare(
     name: &str,
     request: &VerifyRequest,
 ) -> anyhow::Result<Vec<Verification>> {
-    let begun = worker.verify(name, request).await?;
+    await_end(worker, name, &worker.verify(name, request).await?).await
+}
+
+pub async fn await_end(
+    worker: &Client,
+    name: &str,
+    begun: &[Verification],
+) -> anyhow::Result<Vec<Verification>> {
     let mut wait = Wait::default();
 
     loop {
@@ -131,20 +133,16 @@ pub fn print(format: Format, reports: &[Verification]) -> anyhow::Result<()> {
 
     let rows = Vec::from_iter(reports.iter().map(|one| {
         let counts = [one.rows, one.missing, one.extra, one.changed].map(|count| json!(count));
-        [json!(one.table), json!(one.sink), json!(one.state)].into_iter().chain(counts).collect()
+        [json!(one.table), json!(one.sink), json!(one.state)]
+            .into_iter()
+            .chain(counts)
+            .chain([json!(one.time())])
+            .collect()
     }));
     output::rows(format, &HEADERS, &rows)?;
 
     for report in reports {
-        let mut lines = Vec::from_iter(report.differences.iter().map(ToString::to_string));
-        lines.extend(report.reasons.iter().chain(&report.warning).cloned());
-        for (count, why) in [(report.busy, "that kept changing"), (report.foreign, "of other writers")] {
-            lines.extend(
-                (count > 0).then(|| format!("not compared: {} {why}", output::counted(count, "row"))),
-            );
-        }
-
-        for line in lines {
+        for line in report.details() {
             output::line(output::escape(&format!("{} in {}: {line}", report.table, report.sink)))?;
         }
     }
@@ -158,10 +156,9 @@ mod tests {
     #[test]
     fn the_advice_explains_extra_rows() {
         let mut report = Verification { extra: 1, ..Verification::default() };
-        assert!(advise(&report, "it was requested").ends_with("repairs it"));
-        assert!(advise(&report, "a foreign key may have cascaded to it").contains("next automatic resync"));
+        assert!(advise(&report).contains("repairs it"));
 
         report.reasons.push("the sink does not apply deletes".to_owned());
-        assert!(advise(&report, "").contains("may be wanted"));
+        assert!(advise(&report).contains("may be wanted"));
     }
 }

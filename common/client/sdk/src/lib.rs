@@ -47,7 +47,7 @@ pub use lag::{GroupLag, Lag};
 pub use member::{Commit, Commits, GroupMember, GroupProtocol};
 pub use metadata::{Broker, Metadata, Partition, Topic};
 pub use offsets::{Offsets, Position, Watermarks};
-pub use producer::{Acks, NewRecord, Producer, ProducerSettings, TopicHandle};
+pub use producer::{Acks, NewRecord, Producer, ProducerSettings, TopicHandle, partitioner::partition_of};
 pub use progress::GroupProgress;
 pub use quorum::{Quorum, QuorumReplica};
 pub use quotas::{Quota, QuotaEntity};

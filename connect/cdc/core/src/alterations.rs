@@ -1,31 +1,25 @@
 //! DDL that changes rows without change events.
 
-use crate::{
-    Config, TableName, coverage,
-    settings::{IGNORES_DROPPED_PARTITIONS, SKIPPED},
-};
-use klamm_connect_api::Remarks;
+use crate::{Config, TableName, coverage, settings::IGNORES_DROPPED_PARTITIONS};
+use klamm_connect_api::{DriftKind, Remarks};
 use klamm_connect_core::{Problem, evolution::ColumnChange};
 
 pub const REPLACED: &str = "it has replaced another table of that name";
 pub const RETURNED: &str = "it was not captured for a while";
 pub const GAINED_KEY: &str = "it has gained a key";
-pub(crate) const CASCADED: &str = "a foreign key may have cascaded to it";
-const REKEYED: &str = "its key has changed";
 
 pub(crate) const MISSED_DELETES: &str = "missed deletes";
 pub(crate) const DROPPED_PARTITION: &str = "dropped partition";
 const OTHER_CONSUMERS: &str = "Other consumers of its topic must remove such rows themselves.";
 
-/// Returns the cause if the table must get a resync. Otherwise it records an incident for each column.
-/// Fails if a hidden column was renamed to a name that the settings would publish.
-pub fn reread_or_report(
+/// Records a drift for each column. Fails if a hidden column was renamed to a name that the settings would publish.
+pub fn report_columns(
     config: &Config,
     remarks: &Remarks,
     table: &TableName,
     columns: &[(String, ColumnChange)],
-) -> Result<Option<String>, Problem> {
-    // This comes first, because a snapshot for any column would publish all values of one that has escaped its mask.
+) -> Result<(), Problem> {
+    // This comes first, because a repair for any column would copy all values of one that has escaped its mask.
     for (column, change) in columns {
         if let ColumnChange::Renamed { from } = change {
             coverage::check_former_name(config, table, column, &format!("{table}.{from}"))?;
@@ -37,14 +31,6 @@ pub fn reread_or_report(
         if !is_sent {
             continue;
         }
-        if config.rereads(table)? {
-            let is_rekeyed = columns.iter().any(|(_, change)| *change == ColumnChange::Rekeyed);
-            return Ok(Some(if is_rekeyed {
-                REKEYED.to_owned()
-            } else {
-                format!("its column {column} was altered")
-            }));
-        }
 
         let cause = match change {
             ColumnChange::Replaced => "has replaced an earlier column of that name",
@@ -54,52 +40,62 @@ pub fn reread_or_report(
             // Sinks see these, and report what they cannot follow.
             ColumnChange::Renamed { .. } | ColumnChange::Declared => continue,
         };
+        let is_rekeyed = *change == ColumnChange::Rekeyed;
         report_drift(
             config,
             remarks,
             &table.to_string(),
+            Some(if is_rekeyed { DriftKind::Removal } else { DriftKind::Values }),
             &format!("altered {column}"),
             format!(
                 "copies of {table} may differ, because ALTER TABLE writes no change events: `{column}` {cause}"
             ),
-            "With klamm.reread.on.alter=true the connector does that by itself the next time, unless snapshot.mode or \
-             snapshot.include.collection.list rules that out.",
+            "That sends all rows to all consumers of its topic again.",
         );
     }
-    Ok(None)
+    Ok(())
 }
 
-/// For a table that has taken the name of another. Returns true if a truncate event must precede its rows, and
-/// otherwise records an incident. `has_all_rows` says that the log or a snapshot will bring all of them.
-///
-/// A resync takes precedence, because it leaves the copies readable, and asks before it empties one.
-pub fn truncate_or_report(
-    config: &Config,
-    remarks: &Remarks,
-    table: &TableName,
-    has_all_rows: bool,
-) -> Result<bool, Problem> {
-    let truncates =
-        has_all_rows && !config.settings.list(&SKIPPED).contains(&"t") && !config.rereads(table)?;
-
-    if !truncates {
-        let problem =
-            format!("table {table} was replaced by another of that name, so its copies have the old rows");
-        report_drift(config, remarks, &table.to_string(), MISSED_DELETES, problem, OTHER_CONSUMERS);
-    }
-    Ok(truncates)
+/// For a table that has taken the name of another. The copies may be the last place that has the former rows.
+pub fn report_replacement(config: &Config, remarks: &Remarks, table: &TableName, has_resync: bool) {
+    let problem =
+        format!("table {table} was replaced by another of that name, so its copies have the old rows");
+    let kind = (!has_resync).then_some(DriftKind::OtherDatabase);
+    report_drift(config, remarks, &table.to_string(), kind, MISSED_DELETES, problem, OTHER_CONSUMERS);
 }
 
+/// A table that can have a snapshot gets a resync, which passes the doubt on.
 pub fn report_missed_deletes(config: &Config, remarks: &Remarks, table: &TableName, cause: &str) {
     let problem =
         format!("table {table} may have lost rows for which its topic has no delete events: {cause}");
-    report_drift(config, remarks, &table.to_string(), MISSED_DELETES, problem, OTHER_CONSUMERS);
+    let kind = (config.may_repeat(table) != Ok(true)).then_some(DriftKind::OtherDatabase);
+    report_drift(config, remarks, &table.to_string(), kind, MISSED_DELETES, problem, OTHER_CONSUMERS);
+}
+
+pub(crate) fn report_truncate(config: &Config, remarks: &Remarks, table: &TableName) {
+    let problem = format!("it has skipped a TRUNCATE of {table}, so copies of the table keep the old rows");
+    let advice = "Set skipped.operations=none to send such events, or t to skip them silently.";
+    report_drift(
+        config,
+        remarks,
+        &table.to_string(),
+        Some(DriftKind::Removal),
+        MISSED_DELETES,
+        problem,
+        advice,
+    );
+}
+
+/// The worker decides about a notice, which would otherwise return with each cascade.
+pub(crate) fn report_cascade(remarks: &Remarks, table: &TableName) {
+    let cause = format!("a foreign key may have cascaded to {table}, which this server does not log");
+    remarks.suspect(&table.to_string(), DriftKind::Cascade, cause);
 }
 
 /// A resync ends the table's incidents, so the worker must know whether other consumers still need one.
-pub(crate) fn has_missed_deletes(remarks: &Remarks, table: &TableName, cause: &str) -> bool {
+pub(crate) fn has_missed_deletes(remarks: &Remarks, table: &TableName) -> bool {
     let is_reported = |subject| remarks.has_drift(&table.to_string(), subject);
-    [CASCADED, REKEYED].contains(&cause) || is_reported(MISSED_DELETES) || is_reported(DROPPED_PARTITION)
+    is_reported(MISSED_DELETES) || is_reported(DROPPED_PARTITION)
 }
 
 pub fn report_dropped_partition(config: &Config, remarks: &Remarks, table: &str, cause: &str) {
@@ -107,20 +103,29 @@ pub fn report_dropped_partition(config: &Config, remarks: &Remarks, table: &str,
         let problem =
             format!("table {table} may have lost rows for which its topic has no delete events: {cause}");
         let advice = "If copies should keep such rows, set klamm.ignore.dropped.partitions=true.";
-        report_drift(config, remarks, table, DROPPED_PARTITION, problem, advice);
+        report_drift(
+            config,
+            remarks,
+            table,
+            Some(DriftKind::HiddenRemoval),
+            DROPPED_PARTITION,
+            problem,
+            advice,
+        );
     }
 }
 
-/// Records an incident that a resync or a clean verify of the table ends.
+/// Records an incident. The worker withdraws one with a `kind` if all sinks of the table repair themselves.
 pub fn report_drift(
     config: &Config,
     remarks: &Remarks,
     table: &str,
+    kind: Option<DriftKind>,
     subject: &str,
     problem: String,
     advice: &str,
 ) {
     let remedy =
         format!("Repair the copies with `klamm connect resync {} {table}`. {advice}", config.connector());
-    remarks.record_drift(table, subject, problem, remedy);
+    remarks.record_drift(table, kind, subject, problem, remedy);
 }

@@ -1,12 +1,12 @@
 //! The validated settings of a connector.
 
 use crate::{
-    Filter, Profile, TableName,
+    Filter, Profile, Table, TableName,
     filter::patterns,
     records::{ColumnRules, is_column_rule, public_name},
     settings, support,
 };
-use klamm_connect_api::{Position, keys::REREAD};
+use klamm_connect_api::Position;
 use klamm_connect_core::{Problem, Settings, common, pattern::Patterns};
 use std::sync::Arc;
 use twox_hash::XxHash3_64;
@@ -212,9 +212,19 @@ impl Config {
         format!("{:012x}", XxHash3_64::oneshot(names.as_bytes()) >> 16)
     }
 
-    /// True if DDL that changes the table's rows starts a resync.
-    pub fn rereads(&self, table: &TableName) -> Result<bool, Problem> {
-        Ok(self.settings.flag(&REREAD) && self.may_repeat(table)?)
+    /// Returns the columns that the records of a table have, or `None` if a setting changes the values of one.
+    pub fn unchanged_columns(&self, table: &Table) -> Result<Option<Vec<String>>, Problem> {
+        let mut names = Vec::new();
+        for column in &table.columns {
+            if !self.filter.has_column(&table.name, &column.name)? {
+                continue;
+            }
+            if self.visible_length(&format!("{}.{}", table.name, column.name))? < usize::MAX {
+                return Ok(None);
+            }
+            names.push(column.name.clone());
+        }
+        Ok(Some(names))
     }
 
     /// True if the connector may send all rows again by itself.

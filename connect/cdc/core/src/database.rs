@@ -4,7 +4,7 @@
 //! another at the offset of the last successful read. Calls are cancelled only when the session is dropped.
 
 use crate::{Config, Cursor, Event, Row, Table, TableName};
-use klamm_connect_api::{Notice, Position, Remarks, Result, async_trait};
+use klamm_connect_api::{Notice, Position, Remarks, Result, async_trait, ranges::RangeHash};
 use klamm_connect_core::{Key, Problem, Settings, Struct};
 use std::{sync::Arc, time::Duration};
 
@@ -58,8 +58,6 @@ pub enum Opened {
     PositionLost {
         /// It also names the position.
         cause: String,
-        /// True on proof that only the log is gone, and that the database was neither replaced nor rewound.
-        is_same_database: bool,
     },
 }
 
@@ -127,6 +125,9 @@ pub trait RowReader: Send {
         after: Option<&str>,
         limits: Limits,
     ) -> Result<(Chunk, Struct)>;
+
+    /// See [`TableReader::hash`](klamm_connect_api::TableReader::hash).
+    async fn hash(&mut self, table: &TableName, after: Option<&str>) -> Result<Option<RangeHash>>;
 
     /// True if each transaction that the last read saw lies before this offset.
     fn is_before(&self, offset: &Position) -> Result<bool>;

@@ -3,26 +3,19 @@
 use crate::{
     Config, ListedTable, TableName, alterations,
     records::table_topic,
-    settings::{CONTEXT_HEADERS, IGNORES_DROPPED_PARTITIONS, REREAD_CASCADES, SKIPPED},
+    settings::{CONTEXT_HEADERS, IGNORES_DROPPED_PARTITIONS, SKIPPED},
     snapshot::{Demand, KnownTable, Snapshots},
 };
-use klamm_connect_api::{Deletes, Remarks, Result, SnapshotEvent, SourceTable};
+use klamm_connect_api::{Deletes, DriftKind, Remarks, Result, SnapshotEvent, SourceTable, keys};
 use std::{
     collections::{BTreeMap, HashMap},
     sync::Arc,
-    time::Duration,
 };
-use tokio::time::Instant;
-
-/// After a resync, the next one for a cascade waits so many times its duration.
-const CASCADE_PAUSE_FACTOR: u32 = 5;
-/// The next resync would abort the work of the sinks on the last one.
-const CASCADE_PAUSE_MIN: Duration = Duration::from_secs(15);
 
 /// Why all tables get a new snapshot.
 pub struct Restart {
     pub cause: String,
-    pub is_same_database: bool,
+    /// The log does not continue, so nothing shows why rows have gone, or that it is the same database.
     pub has_missed_deletes: bool,
     /// See [`KnownTable::was_emptied`] and [`KnownTable::was_archived`].
     pub emptied: Vec<TableName>,
@@ -35,21 +28,13 @@ pub struct Resyncs {
     pub restart: Option<Restart>,
     pub requests: BTreeMap<String, String>,
     pub events: Vec<SnapshotEvent>,
-    began_at: HashMap<TableName, Instant>,
-    paused_until: HashMap<TableName, Instant>,
+    /// Those of the last listing.
+    pub tables: Vec<SourceTable>,
 }
 
 impl Resyncs {
     pub fn new(config: Arc<Config>, remarks: Remarks, restart: Option<Restart>) -> Self {
-        Self {
-            config,
-            remarks,
-            restart,
-            requests: BTreeMap::new(),
-            events: Vec::new(),
-            began_at: HashMap::new(),
-            paused_until: HashMap::new(),
-        }
+        Self { config, remarks, restart, requests: BTreeMap::new(), events: Vec::new(), tables: Vec::new() }
     }
 
     /// With `adopts_tables`, the tables have had their snapshot, as from Debezium.
@@ -62,6 +47,7 @@ impl Resyncs {
         let mut known: HashMap<_, _> =
             snapshots.progress().map(|(table, is_pending)| (&table.name, (table, is_pending))).collect();
 
+        self.tables = tables.iter().map(|table| source_table(&self.config, table)).collect();
         let mut listed = Vec::new();
         for mut table in tables {
             table.is_streamed_whole &= self.restart.is_none();
@@ -104,6 +90,14 @@ impl Resyncs {
         let is_pending = known.is_some_and(|(_, is_pending)| is_pending);
         let known = known.map(|(known, _)| known);
 
+        // The snapshot of a new table has seen all earlier cascades.
+        if known.map_or(table.is_streamed_whole && table.foreign_keys > 0, |known| {
+            known.foreign_keys != table.foreign_keys
+        }) {
+            let cause = format!("a foreign key of {name} may have cascaded while it was added or dropped");
+            self.remarks.suspect(&name.to_string(), DriftKind::Removal, cause);
+        }
+
         // The copies of such a table may be the last place that has its former rows.
         let was_emptied = known.is_some_and(|known| known.was_emptied)
             || self.restart.as_ref().is_some_and(|restart| restart.emptied.contains(name));
@@ -132,28 +126,20 @@ impl Resyncs {
         }
 
         let is_renewed = known.map_or(table.cause.is_some(), |known| known.identity != table.identity);
-        let is_paused = self.paused_until.get(name).is_some_and(|until| Instant::now() < *until);
         let cause = if let Some(restart) = &self.restart {
             restart.cause.clone()
         } else if is_renewed && (is_resyncing || !table.is_streamed_whole) {
             table.cause.clone().unwrap_or_else(|| "its rows may have changed without events".to_owned())
         } else if was_emptied && is_resyncing {
             "a TRUNCATE was skipped during its resync".to_owned()
-        } else if known.is_some_and(|known| known.is_stale) && !is_pending && !is_paused {
-            alterations::CASCADED.to_owned()
         } else {
             return Ok(Demand::Snapshot);
         };
 
         if !self.config.is_outbox(name)? {
-            // A snapshot for which no setting asks deletes nothing without consent.
-            let may_delete = match &self.restart {
-                Some(_) => true,
-                None if cause == alterations::CASCADED => self.config.settings.flag(&REREAD_CASCADES),
-                // Copies would have each row twice: with its number, and with its key.
-                None if cause == alterations::GAINED_KEY => true,
-                None => self.config.rereads(name)?,
-            };
+            // A snapshot for which no setting asks deletes nothing without consent. After a table has gained a key,
+            // copies would have each row twice: with its number, and with its key.
+            let may_delete = self.restart.is_some() || cause == alterations::GAINED_KEY;
             // The notice asks whether copies should keep the partition's rows, and the user has not answered.
             let is_undecided = self.remarks.has_drift(&name.to_string(), alterations::DROPPED_PARTITION);
             return Ok(self.begin(
@@ -177,7 +163,6 @@ impl Resyncs {
 
     fn begin(&mut self, table: &ListedTable, id: String, cause: String, may_delete: bool) -> Demand {
         self.remarks.state_fact("last repeated snapshot", format!("{}, because {cause}", table.name));
-        self.began_at.insert(table.name.clone(), Instant::now());
 
         // The resync clears the notice that says this.
         let addition = if self.remarks.has_drift(&table.name.to_string(), alterations::DROPPED_PARTITION) {
@@ -189,28 +174,20 @@ impl Resyncs {
             table: source_table(&self.config, table),
             id: id.clone(),
             has_missed_deletes: self.restart.as_ref().is_some_and(|restart| restart.has_missed_deletes)
-                || alterations::has_missed_deletes(&self.remarks, &table.name, &cause),
-            is_cascade: cause == alterations::CASCADED,
+                || alterations::has_missed_deletes(&self.remarks, &table.name),
             cause: cause + addition,
             is_same_database: may_delete
-                && self.restart.as_ref().is_none_or(|restart| restart.is_same_database),
+                && self.restart.as_ref().is_none_or(|restart| !restart.has_missed_deletes),
         });
         Demand::Resync(id)
     }
 
     pub fn end(&mut self, table: &TableName, id: String) {
-        if let Some(began_at) = self.began_at.remove(table) {
-            self.paused_until.insert(
-                table.clone(),
-                Instant::now() + CASCADE_PAUSE_MIN.max(began_at.elapsed() * CASCADE_PAUSE_FACTOR),
-            );
-        }
-
         self.events.push(SnapshotEvent::Ended { table: table.to_string(), id });
     }
 }
 
-/// Few users have chosen the default, which skips truncates. A health check reports each of those.
+/// Few users have chosen the default, which skips truncates. A repair makes up for each of those.
 fn skipping_setting(config: &Config, codes: [&str; 2]) -> Option<String> {
     let settings = &config.settings;
     let has_code = codes.iter().any(|code| settings.list(&SKIPPED).contains(code));
@@ -246,5 +223,7 @@ pub fn source_table(config: &Config, table: &ListedTable) -> SourceTable {
         obstacle: obstacles.into_iter().flatten().next(),
         lacks_key: !table.has_key,
         deletes: archive_setting(config).map_or(Deletes::Sent, Deletes::Skipped),
+        is_manual: !keys::repairs_unasked(&config.settings, config.wants_snapshot(&table.name) != Ok(true)),
+        excluded: Vec::new(),
     }
 }

@@ -1,6 +1,6 @@
 //! The settings that Debezium's connectors share.
 
-use klamm_connect_api::keys::REREAD;
+use klamm_connect_api::keys::REPAIR;
 use klamm_connect_core::{Key, Type};
 
 pub const PREFIX: Key = Key::optional(
@@ -158,12 +158,6 @@ pub const HEARTBEAT_QUERY: Key = Key::optional(
     "A statement to run on the database with each heartbeat.",
 );
 
-pub const REREAD_CASCADES: Key = Key::new(
-    "klamm.reread.on.cascade",
-    Type::Boolean,
-    "false",
-    "Resyncs a table when a foreign key may have changed its rows, if the server does not log such cascades.",
-);
 pub const IGNORES_DROPPED_PARTITIONS: Key = Key::new(
     "klamm.ignore.dropped.partitions",
     Type::Boolean,
@@ -216,8 +210,7 @@ pub(crate) const OPTIONS: &[Key] = &[
     HEARTBEAT_TOPIC,
     HEARTBEAT_INTERVAL,
     HEARTBEAT_QUERY,
-    REREAD,
-    REREAD_CASCADES,
+    REPAIR,
     IGNORES_DROPPED_PARTITIONS,
     LAG_WARNING,
     STALL_WARNING,

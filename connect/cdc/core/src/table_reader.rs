@@ -6,6 +6,7 @@ use crate::{
 };
 use klamm_connect_api::{
     Context, Error, Page, Position, Result, SourceOffsets, SourceTable, TableReader, async_trait,
+    ranges::RangeHash,
 };
 use klamm_connect_core::Record;
 use std::sync::Arc;
@@ -50,9 +51,33 @@ impl CaptureReader {
 
         let mut listed = rows.tables().await?;
         restored.held_tables(&self.config)?.review(&mut listed)?;
-        self.tables =
-            listed.iter().map(|table| (table.name.clone(), source_table(&self.config, table))).collect();
+        self.tables.clear();
+        for table in listed {
+            let mut described = source_table(&self.config, &table);
+            for column in table.columns {
+                if !self.config.needs_column(&table.name, &column)? {
+                    described.excluded.push(column);
+                }
+            }
+            let unknown = self.config.settings.0.get("include.unknown.datatypes");
+            if unknown.is_some_and(|flag| flag.trim().eq_ignore_ascii_case("false")) {
+                described.excluded.push("any of an unknown type".to_owned());
+            }
+            self.tables.push((table.name, described));
+        }
         Ok(rows)
+    }
+
+    async fn take_rows(&mut self, table: &str) -> Result<(Box<dyn RowReader>, TableName)> {
+        let rows = match self.rows.take() {
+            Some(rows) => rows,
+            None => self.connect().await?,
+        };
+
+        match self.tables.iter().find(|(_, known)| known.name == table) {
+            Some((name, _)) => Ok((rows, name.clone())),
+            None => Err(Error::Fatal(format!("the table {table} is not captured"))),
+        }
     }
 }
 
@@ -64,21 +89,22 @@ impl TableReader for CaptureReader {
     }
 
     async fn read(&mut self, table: &str, after: Option<&str>) -> Result<Page<Record>> {
-        let mut rows = match self.rows.take() {
-            Some(rows) => rows,
-            None => self.connect().await?,
-        };
-        let Some((name, _)) = self.tables.iter().find(|(_, known)| known.name == table) else {
-            return Err(Error::Fatal(format!("the table {table} is not captured")));
-        };
-
-        let (mut chunk, source) = rows.read(name, after, PAGE).await?;
+        let (mut rows, name) = self.take_rows(table).await?;
+        let (mut chunk, source) = rows.read(&name, after, PAGE).await?;
         self.rows = Some(rows);
 
         let next = chunk.cursor.take().filter(|_| !chunk.is_last);
         self.writer.now_ns = chunk.time_us.saturating_mul(1000);
         self.writer.write_snapshot(SnapshotRows::of(chunk), &source)?;
         Ok(Page { rows: self.writer.take().into_iter().map(|one| one.record).collect(), next })
+    }
+
+    async fn hash(&mut self, table: &str, after: Option<&str>) -> Result<Option<RangeHash>> {
+        let (mut rows, name) = self.take_rows(table).await?;
+        let hash = rows.hash(&name, after).await?;
+
+        self.rows = Some(rows);
+        Ok(hash)
     }
 
     async fn is_published(&mut self, _: &str) -> Result<bool> {

@@ -21,10 +21,11 @@ use crate::{
 };
 use klamm_connect_api::{
     Error, Gauge, MemoryShare, Notes, Notice, Position, Remarks, Result, SnapshotEvent, SourceOffsets,
-    SourceRecord, SourceTask, async_trait,
+    SourceRecord, SourceTable, SourceTask, async_trait,
 };
 use klamm_connect_core::{Key, Struct, Value};
 use std::{
+    collections::BTreeSet,
     sync::Arc,
     time::{Duration, SystemTime},
 };
@@ -73,6 +74,8 @@ pub struct CaptureTask {
     keyless: KeylessTables,
     held: HeldTables,
     list_at: Instant,
+    /// A repair waits for the next listing.
+    is_reviewing: bool,
     chunk_at: Instant,
     /// The time at which the snapshot last advanced or had nothing to do.
     advanced_at: Instant,
@@ -126,7 +129,6 @@ impl CaptureTask {
         let restart = (was_reset || repeats_snapshot).then(|| Restart {
             cause: if was_reset { "the connector's offsets were reset" } else { "snapshot.mode is always" }
                 .to_owned(),
-            is_same_database: !was_reset,
             has_missed_deletes: was_reset,
             emptied: restored.snapshots.as_ref().map(Snapshots::emptied_tables).unwrap_or_default(),
         });
@@ -154,6 +156,7 @@ impl CaptureTask {
             heartbeat_at: now,
             snapshots: restored.snapshots.filter(|_| !repeats_snapshot).unwrap_or_default(),
             list_at: now,
+            is_reviewing: false,
             chunk_at: now,
             advanced_at: now,
             hindrance: None,
@@ -186,9 +189,7 @@ impl CaptureTask {
             let resume = self.position.as_ref().map(|offset| Resume { offset, state, floor: floor.as_ref() });
             match self.database.open(&self.config, resume, &self.remarks).await? {
                 Opened::Session(session) => break session,
-                Opened::PositionLost { cause, is_same_database } => {
-                    self.abandon_position(cause.trim_end_matches('.'), is_same_database)?;
-                }
+                Opened::PositionLost { cause } => self.abandon_position(cause.trim_end_matches('.'))?,
             }
             adopts_tables = false;
         };
@@ -208,7 +209,7 @@ impl CaptureTask {
         Ok(session)
     }
 
-    fn abandon_position(&mut self, cause: &str, is_same_database: bool) -> Result<()> {
+    fn abandon_position(&mut self, cause: &str) -> Result<()> {
         let allows_snapshot =
             matches!(self.config.snapshot_mode, SnapshotMode::WhenNeeded | SnapshotMode::Always);
         if !allows_snapshot || self.position.take().is_none() {
@@ -221,7 +222,7 @@ impl CaptureTask {
         let cause = format!("the log position was lost: {cause}");
         let mut emptied = self.snapshots.emptied_tables();
         emptied.extend(self.resyncs.restart.take().into_iter().flat_map(|restart| restart.emptied));
-        self.resyncs.restart = Some(Restart { cause, is_same_database, has_missed_deletes: true, emptied });
+        self.resyncs.restart = Some(Restart { cause, has_missed_deletes: true, emptied });
         self.abandoned = Some(self.last_offset.clone());
         self.snapshots = Snapshots::default();
         self.writer.transactions.restore(&Position::new());
@@ -247,6 +248,7 @@ impl CaptureTask {
         }
         self.is_offset_due |= !Arc::ptr_eq(&before, self.snapshots.tables());
         self.list_at = Instant::now() + LIST_INTERVAL;
+        self.is_reviewing = false;
         self.note_position(session);
         Ok(())
     }
@@ -335,6 +337,7 @@ impl CaptureTask {
         self.writer.now_ns = now_ns();
         self.note_delay(&events);
 
+        let mut cascaded = BTreeSet::new();
         for event in events {
             match &event {
                 Event::Change(change) if !self.held.admit(&change.table)? => continue,
@@ -346,7 +349,9 @@ impl CaptureTask {
                     self.snapshots.redefine(table);
                     self.list_at = began;
                 }
-                Event::Cascade(table) => self.snapshots.mark(table, |known| known.is_stale = true),
+                Event::Cascade(table) if cascaded.insert(table.clone()) => {
+                    alterations::report_cascade(&self.remarks, table);
+                }
                 _ => {}
             }
             self.writer.write_event(event)?;
@@ -362,7 +367,14 @@ impl CaptureTask {
 
     /// Debezium's default skips it, which few users have chosen.
     fn note_truncate(&mut self, table: &TableName) {
-        if self.config.settings.list(&settings::SKIPPED).contains(&"t") {
+        let is_chosen = self.config.settings.given(&settings::SKIPPED).is_some();
+        if !is_chosen {
+            alterations::report_truncate(&self.config, &self.remarks, table);
+        }
+
+        // A repair follows the others, whenever they come.
+        let has_key = self.snapshots.tables().iter().any(|known| known.name == *table && known.has_key);
+        if self.config.settings.list(&settings::SKIPPED).contains(&"t") && (is_chosen || !has_key) {
             self.snapshots.mark(table, |known| known.was_emptied = true);
 
             // A resync that is under way must not end before the listing has replaced it.
@@ -374,17 +386,6 @@ impl CaptureTask {
                 self.snapshots.redefine(table);
                 self.list_at = Instant::now();
             }
-        }
-
-        if self.config.settings.given(&settings::SKIPPED).is_none() {
-            alterations::report_drift(
-                &self.config,
-                &self.remarks,
-                &table.to_string(),
-                alterations::MISSED_DELETES,
-                format!("it has skipped a TRUNCATE of {table}, so copies of the table keep the old rows"),
-                "Set skipped.operations=none to send such events, or t to skip them silently.",
-            );
         }
     }
 
@@ -544,6 +545,19 @@ impl SourceTask for CaptureTask {
             self.resyncs.requests.insert(table.to_owned(), id.to_owned());
             self.list_at = Instant::now();
         }
+    }
+
+    fn tables(&self) -> &[SourceTable] {
+        &self.resyncs.tables
+    }
+
+    fn begin_review(&mut self) {
+        self.is_reviewing = true;
+        self.list_at = Instant::now();
+    }
+
+    fn is_reviewing(&self) -> bool {
+        self.is_reviewing
     }
 
     fn take_snapshot_events(&mut self) -> Vec<SnapshotEvent> {

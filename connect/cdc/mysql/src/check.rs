@@ -11,10 +11,9 @@ use klamm_cdc::{
     Config, ListedTable,
     coverage::{self, Inventory},
     entries, held, plain_name,
-    settings::{DATABASE_LISTS, HOST, PASSWORD, REREAD_CASCADES, TABLE_LISTS, USER},
+    settings::{DATABASE_LISTS, HOST, PASSWORD, TABLE_LISTS, USER},
 };
 use klamm_cdc_mysql_schema::TableName;
-use klamm_connect_api::Notice;
 use klamm_connect_core::Problem;
 use std::sync::Arc;
 
@@ -226,26 +225,8 @@ async fn check_definition(
     connection: &mut Connection,
     name: &TableName,
 ) -> Result<Option<Problem>> {
-    let key = TABLE_LISTS[0].name;
-    let sql = match lookup::read_definition(server, connection, name).await? {
-        Ok((_, sql)) => sql,
-        Err(cause) => return Ok(Some(Problem::warning(key, format!("table {name}: {cause}")))),
-    };
-
-    let cascade = find_cascade(server, name, &sql).filter(|_| !server.config.settings.flag(&REREAD_CASCADES));
-    Ok(cascade.map(|Notice { problem, remedy }| Problem::warning(key, format!("{problem}. {remedy}"))))
-}
-
-/// `sql` is from `SHOW CREATE TABLE`.
-pub fn find_cascade(server: &Server, name: &TableName, sql: &str) -> Option<Notice> {
-    let mut foreign_keys = sql.lines().filter(|line| line.contains(" FOREIGN KEY ("));
-    let has_cascade = foreign_keys.any(|line| line.contains(" CASCADE") || line.contains(" SET NULL"));
-
-    (has_cascade && !server.logs_cascades()).then(|| Notice {
-        problem: format!("table {name} has a cascading foreign key, whose changes this server does not log"),
-        remedy: "Let the application change these rows itself, or set klamm.reread.on.cascade=true to resync the table."
-            .to_owned(),
-    })
+    let cause = lookup::read_definition(server, connection, name).await?.err();
+    Ok(cause.map(|cause| Problem::warning(TABLE_LISTS[0].name, format!("table {name}: {cause}"))))
 }
 
 /// The server hides a table from a user without a grant, so only an entry that is a plain name can be tried.

@@ -32,7 +32,7 @@ pub enum Failure {
     Damaged(String),
     /// The server provably cannot continue at the offset.
     #[error("{cause}")]
-    PositionLost { cause: String, is_same_database: bool },
+    PositionLost { cause: String },
     /// Well-formed input with which the connector cannot continue. The text has the remedy.
     #[error("{0}")]
     Refused(String),

@@ -70,9 +70,7 @@ impl Database for Connector {
     ) -> Result<Opened> {
         match session::BinlogSession::open(config, self.class, resume, remarks).await {
             Ok(session) => Ok(Opened::Session(Box::new(session))),
-            Err(Failure::PositionLost { cause, is_same_database }) => {
-                Ok(Opened::PositionLost { cause, is_same_database })
-            }
+            Err(Failure::PositionLost { cause }) => Ok(Opened::PositionLost { cause }),
             Err(failure) => Err(failure.into()),
         }
     }

@@ -53,7 +53,7 @@ impl StreamPosition {
         };
         let reader = match Reader::follow(server, offset.origin()).await {
             Err(failure) if failure.has_code(&[code::BINLOG_UNREADABLE]) => {
-                return Err(purged(server, &offset, failure));
+                return Err(lost(&offset, failure));
             }
             other => other?,
         };
@@ -200,7 +200,7 @@ async fn verify(
         return Err(lost(&offset, "the offset is from another server, and a failover needs GTIDs"));
     }
     if file_end.is_none() {
-        return Err(purged(server, &offset, "the binlog file is purged"));
+        return Err(lost(&offset, "the binlog file is purged"));
     }
     Ok(offset)
 }
@@ -233,11 +233,5 @@ async fn was_reset(server: &Server, witness: &Witness, files: &[Coordinates]) ->
 fn lost(offset: &Offset, cause: impl std::fmt::Display) -> Failure {
     let gtids = offset.gtids.as_ref().map(|gtids| format!(" (GTIDs {gtids})")).unwrap_or_default();
     let cause = format!("the server cannot continue at {}{gtids}: {cause}", offset.at);
-    Failure::PositionLost { cause, is_same_database: false }
-}
-
-/// For an offset whose binlog was neither reset nor rewound.
-fn purged(server: &Server, offset: &Offset, cause: impl std::fmt::Display) -> Failure {
-    let is_same_database = offset.witness.as_ref().is_some_and(|witness| witness.server == server.identity);
-    Failure::PositionLost { cause: lost(offset, cause).to_string(), is_same_database }
+    Failure::PositionLost { cause }
 }

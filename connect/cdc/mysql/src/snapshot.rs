@@ -3,6 +3,10 @@
 //! Rows are read with the stream's definition. If DDL lies between the stream and the view, the query fails or the
 //! stream reports the DDL before it passes the chunk. Either way the chunk is read again.
 
+mod ranges;
+
+pub use ranges::hash_range;
+
 use crate::{
     binlog::Coordinates,
     check,

@@ -11,9 +11,8 @@ use crate::{
     server::Context,
     tables::Tables,
 };
-use klamm_cdc::{Change, Config, Event, KeyMove, Operation, Table, Transaction};
+use klamm_cdc::{Change, Config, Event, KeyMove, Operation, Transaction};
 use klamm_connect_api::{Error, Result};
-use std::sync::Arc;
 
 pub struct Changes {
     pub tracker: Tracker,
@@ -66,7 +65,7 @@ impl Changes {
             && let Some(table) = find_layout(tables, relation)?.map(|layout| layout.table.clone())
             && tables.claim(context, &table.name, relation)?
         {
-            self.truncate_before(table, lsn, self.at.micros);
+            self.events.push(Event::Redefined(table.name.clone()));
         }
 
         match message {
@@ -125,16 +124,6 @@ impl Changes {
             }
         }
         Ok(None)
-    }
-
-    /// Sinks compare LSN and time, so both must be lower than those of the rows that follow.
-    pub fn truncate_before(&mut self, table: Arc<Table>, lsn: Lsn, micros: i64) {
-        let at =
-            Provenance { lsn: Lsn(lsn.0.saturating_sub(1)), micros: micros - 1000, origin: None, ..self.at };
-        let source = self.records.source(&table.name, &at);
-
-        self.events.push(Event::Redefined(table.name.clone()));
-        self.events.push(Event::Change(Change::new(table, Operation::Truncate, source)));
     }
 
     fn begin(&mut self, begin: Begin) -> Result<(), Damage> {

@@ -151,6 +151,7 @@ impl Generator {
             &context.config,
             &context.remarks,
             &self.table.to_string(),
+            Some(klamm_connect_api::DriftKind::Values),
             &format!("generated {name}"),
             format!(
                 "some records of {} lack the value of the generated column `{name}`: {cause}",

@@ -1,7 +1,7 @@
-//! Notices that a name has passed to another table, and empties the copies of the former one.
+//! Notices that a name has passed to another table.
 //!
-//! The stream has no DDL. So the truncate event precedes the first change of the new table or its first chunk,
-//! whichever comes first. It changes the identity under the same offset, so a whole snapshot always follows it.
+//! The stream has no DDL. So the new table claims the name with its first change or its first chunk, whichever comes
+//! first. That changes the identity under the same offset, so a whole snapshot always follows.
 
 use crate::server::Context;
 use klamm_cdc::{TableName, alterations};
@@ -26,7 +26,7 @@ impl Holders {
         self.0.get(&name.namespace)?.get(&name.table).copied()
     }
 
-    /// Returns true if a truncate event must be sent now.
+    /// Returns true if the name has passed to this table.
     pub fn claim(&mut self, context: &Context, name: &TableName, oid: u32) -> Result<bool> {
         let schema = self.0.entry(name.namespace.clone()).or_default();
         let holder = schema.entry(name.table.clone()).or_insert(Holder { oid, truncates: 0 });
@@ -35,9 +35,8 @@ impl Holders {
         }
 
         let has_snapshot = context.config.may_repeat(name)?;
-        let truncates =
-            alterations::truncate_or_report(&context.config, &context.remarks, name, has_snapshot)?;
+        alterations::report_replacement(&context.config, &context.remarks, name, has_snapshot);
         holder.truncates += u32::from(has_snapshot);
-        Ok(truncates)
+        Ok(true)
     }
 }

@@ -5,11 +5,11 @@ use crate::{
     offset::Offset,
     records::{Provenance, Records},
     server::Context,
-    snapshot::Snapshots,
+    snapshot::{self, Snapshots},
     tables::Tables,
 };
 use klamm_cdc::{Chunk, ChunkRange, ChunkRead, Config, Limits, ListedTable, RowReader, TableName};
-use klamm_connect_api::{Error, Position, Remarks, Result, async_trait};
+use klamm_connect_api::{Error, Position, Remarks, Result, async_trait, ranges::RangeHash};
 use klamm_connect_core::Struct;
 use std::sync::Arc;
 
@@ -58,6 +58,10 @@ impl RowReader for PostgresReader {
                 Ok((chunk, self.records.source(table, &at)))
             }
         }
+    }
+
+    async fn hash(&mut self, table: &TableName, after: Option<&str>) -> Result<Option<RangeHash>> {
+        snapshot::hash_range(&mut self.context, &mut self.tables, table, after).await
     }
 
     fn is_before(&self, offset: &Position) -> Result<bool> {

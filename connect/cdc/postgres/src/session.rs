@@ -65,14 +65,13 @@ pub async fn open(config: &Arc<Config>, resume: Option<Resume<'_>>, remarks: &Re
     if stored.as_ref().is_some_and(|offset| offset.history != history) {
         tables.forget_views();
     }
-    let is_same_server = divergence.is_none() && !is_other_system;
 
     let defect = match &slot {
         Some(slot) => slot.invalidation(),
         None => Some(format!("the replication slot {} does not exist", config.settings.text(&SLOT))),
     };
     if let Some(cause) = divergence.or(defect).filter(|_| stored.is_some()) {
-        return lose_position(&mut context, &tables, start, &cause, is_same_server).await;
+        return Ok(lose_position(start, &cause));
     }
 
     if Publication::find(&mut context).await?.is_none() {
@@ -97,7 +96,7 @@ pub async fn open(config: &Arc<Config>, resume: Option<Resume<'_>>, remarks: &Re
         && confirmed > start
         && let Some(cause) = refuse_advanced_slot(&context, start, confirmed)
     {
-        return lose_position(&mut context, &tables, start, &cause, is_same_server).await;
+        return Ok(lose_position(start, &cause));
     }
 
     Ownership::read(&mut context).await?.claim(&mut context).await?;
@@ -115,15 +114,8 @@ pub async fn open(config: &Arc<Config>, resume: Option<Resume<'_>>, remarks: &Re
     })))
 }
 
-async fn lose_position(
-    context: &mut Context,
-    tables: &Tables,
-    start: Lsn,
-    cause: &str,
-    is_same_server: bool,
-) -> Result<Opened> {
-    let is_same_database = is_same_server && tables.has_known_table(context).await?;
-    Ok(Opened::PositionLost { cause: format!("cannot continue at LSN {start}: {cause}"), is_same_database })
+fn lose_position(start: Lsn, cause: &str) -> Opened {
+    Opened::PositionLost { cause: format!("cannot continue at LSN {start}: {cause}") }
 }
 
 fn trusts_slot(config: &Config) -> bool {
@@ -307,9 +299,7 @@ impl Session for PostgresSession {
             && let Some((oid, table)) = self.snapshots.successor.take()
         {
             self.changes.events.push(Event::Redefined(table.name.clone()));
-            if self.tables.claim(&self.context, &table.name, oid)? {
-                self.changes.truncate_before(table, self.snapshots.mark, self.snapshots.view.micros);
-            }
+            self.tables.claim(&self.context, &table.name, oid)?;
         }
 
         self.tables.pass(self.changes.tracker.offset.position);

@@ -5,6 +5,10 @@
 //!    session passed, or that wrote before the table was published, holds a lock on the table until it is visible.
 //! 3. All that the view sees has committed before the end of the WAL. That is the mark which the stream must reach.
 
+mod ranges;
+
+pub use ranges::hash_range;
+
 use crate::{
     catalog::{self, Definition, TableSummary},
     client::{ANSWER_TIMEOUT, Failure, identifier, literal, qualified},

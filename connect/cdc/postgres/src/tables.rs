@@ -408,7 +408,6 @@ impl Tables {
         names
     }
 
-    /// A due resync is stored together with the columns that caused it, so a crash loses no snapshot.
     async fn observe_columns(
         &mut self,
         context: &mut Context,
@@ -425,11 +424,7 @@ impl Tables {
             if known.columns != before {
                 self.encoded = None;
             }
-            if let Some(cause) =
-                alterations::reread_or_report(&context.config, &context.remarks, name, &altered)?
-            {
-                known.due = Some((View::take(&mut context.connection).await?.flushed.0, cause));
-            }
+            alterations::report_columns(&context.config, &context.remarks, name, &altered)?;
         }
         Ok(())
     }
@@ -489,7 +484,7 @@ impl Tables {
         self.holders.get(name).is_some_and(|holder| holder.oid == oid)
     }
 
-    /// Returns true if a truncate event must be sent now.
+    /// Returns true if the name has passed to this table.
     pub fn claim(&mut self, context: &Context, name: &TableName, oid: u32) -> Result<bool> {
         if self.holds(name, oid) {
             return Ok(false);

@@ -68,11 +68,13 @@ impl Comparison {
         Self { columns: None, hashes: SpillMap::new(memory.indexes.clone()), files: HashMap::new() }
     }
 
-    /// Returns the differing fields of each row. A key with several rows differs in `_kafka_key`.
+    /// Returns the differing fields of each row. A key with several rows differs in `_kafka_key`. With
+    /// `needs_columns`, so does a null without a column.
     pub async fn compare(
         &mut self,
         table: &mut Table,
         expected: &[Expected<'_>],
+        needs_columns: bool,
     ) -> Result<Vec<Vec<String>>> {
         let values: Vec<_> = expected.iter().map(|one| &one.row.value).collect();
         let fields: BTreeSet<_> = expected.iter().flat_map(Expected::fields).collect();
@@ -114,6 +116,18 @@ impl Comparison {
 
                     differing[row] = changed.map(|field| compared[field].field.clone()).collect();
                     differing[row].retain(|field| expected[row].fields().any(|own| own == field));
+                }
+            }
+        }
+
+        for (at, Compared { field, .. }) in
+            compared.iter().enumerate().filter(|(_, one)| needs_columns && one.column.is_none())
+        {
+            for (row, differing) in differing.iter_mut().enumerate() {
+                if !differing.contains(field)
+                    && read_values(&sealed.batch, row, &compared[at..=at])? == ["null"]
+                {
+                    differing.push(field.clone());
                 }
             }
         }

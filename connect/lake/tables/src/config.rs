@@ -59,7 +59,7 @@ const NAME: Key =
 const NAMESPACE: Key = Key::new("table.namespace", Type::String, "klamm", "The namespace in a catalog.");
 const PARTITION_BY: Key =
     Key::optional("table.partition.by", Type::String, "The partitions, such as `day(time),region`.");
-const MODE: Key = Key::new(
+pub const MODE: Key = Key::new(
     "table.mode",
     Type::Choice(&["auto", "append", "upsert", "changes"]),
     "auto",
@@ -148,6 +148,7 @@ const TABLE_KEYS: &[Key] = &[
     rows::RENAMES,
     rows::LOWERCASE,
     REVIEWED,
+    klamm_connect_api::keys::REPAIR,
     TAKEOVER,
     REPLAY,
     DELETION_VECTORS,

@@ -12,7 +12,7 @@ use crate::{
     table::Table,
 };
 use arrow_array::RecordBatch;
-use klamm_connect_api::{Damage, Remarks};
+use klamm_connect_api::{Damage, DriftKind, Remarks};
 use klamm_connect_core::{
     evolution::{Finding, History},
     nearest,
@@ -70,21 +70,23 @@ impl Evolution {
     pub fn report_fork(&self) {
         self.remarks.record_drift(
             &self.topic,
+            Some(DriftKind::Gap),
             "fork",
             format!("{} was restored, so {} has changes that the topic has lost", self.topic, self.table),
-            "For a copy of a database table, run `klamm connect resync SOURCE TABLE`. Otherwise keep or delete them.",
+            "For a copy of a database table, run `klamm connect repair SINK`. Otherwise keep or delete them.",
         );
     }
 
     pub fn report_imprecise_truncate(&self) {
         self.remarks.record_drift(
             &self.topic,
+            Some(DriftKind::Removal),
             &format!("truncate of {}", self.table),
             format!(
                 "{} keeps the rows that were written in the same second as a TRUNCATE, if there were any",
                 self.table
             ),
-            "Run `klamm connect resync SOURCE TABLE`, or delete them. With one partition the order is exact.",
+            "Run `klamm connect repair SINK`, or delete them. With one partition the order is exact.",
         );
     }
 

@@ -67,6 +67,10 @@ impl Plugin for TableSink {
         true
     }
 
+    fn replaces_rows(&self, settings: &Settings) -> bool {
+        matches!(settings.choice(&crate::config::MODE), "upsert" | "changes")
+    }
+
     fn refresh_interval(&self, settings: &Settings) -> Option<Duration> {
         pattern::is_used(settings).then_some(pattern::REFRESH_INTERVAL)
     }

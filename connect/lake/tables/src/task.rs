@@ -61,6 +61,8 @@ pub struct TableTask {
     has_news: bool,
     remarks: Remarks,
     scan: Option<Scan>,
+    /// The rows that a repair is about to write.
+    staged: Vec<SinkRecord>,
     /// With the time of its last use.
     comparison: Option<(Comparison, Instant)>,
 }
@@ -114,6 +116,7 @@ impl TableTask {
             has_news: false,
             remarks: context.remarks.clone(),
             scan: None,
+            staged: Vec::new(),
             comparison: None,
         })
     }
@@ -454,6 +457,10 @@ impl SinkTask for TableTask {
 
     fn copies(&mut self) -> Option<&mut dyn Copies> {
         Some(self)
+    }
+
+    fn replaces_rows(&self) -> bool {
+        self.deletes_rows()
     }
 
     fn deletes_rows(&self) -> bool {

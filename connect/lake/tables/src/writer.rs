@@ -48,6 +48,8 @@ pub struct Writer {
     pub still_bad: Option<i64>,
     /// The cause for each bad record that the worker has not counted yet.
     pub rejections: Vec<String>,
+    /// The cause for each row of a repair that the table has not taken.
+    pub refusals: Vec<String>,
     opener: Arc<dyn Opener>,
     errors: Option<Table>,
     /// The next maintenance of that table.
@@ -82,6 +84,7 @@ impl Writer {
             tombstones: Tombstones::read(&mut table).await?,
             still_bad: None,
             rejections: Vec::new(),
+            refusals: Vec::new(),
             table,
             progress,
             opener,
@@ -135,7 +138,8 @@ impl Writer {
             + self.changes.as_ref().map_or(0, Changes::bytes)
     }
 
-    /// `raw` is the value as the topic has it. A record with a [`Need`] is not taken.
+    /// `raw` is the value as the topic has it. A record with a [`Need`] is not taken. The row of a repair has a
+    /// negative offset, and moves none.
     pub fn push(
         &mut self,
         envelope: &Envelope<'_>,
@@ -148,6 +152,11 @@ impl Writer {
             Ok(Err(Refusal::Failed(failure))) => return Err(failure),
             Err(reason) => Err(Unfit::Bad(reason)),
         };
+        if envelope.offset < 0 {
+            let Err(Unfit::Bad(reason)) = outcome else { return need(outcome) };
+            self.refusals.push(reason);
+            return Ok(None);
+        }
         if let Some(still_bad) = &mut self.still_bad {
             let Err(Unfit::Bad(reason)) = outcome else { return need(outcome) };
             if *still_bad == 0 {

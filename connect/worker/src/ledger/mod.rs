@@ -7,7 +7,7 @@
 mod fields;
 mod stored;
 
-pub use stored::forget_damage;
+pub use stored::{forget_damage, read_damage};
 
 use klamm_advice::{Losses, Misfits, Notice, Rejections};
 use klamm_connect_api::{Damage, Remarked, Remarks, TopicPartition, tally};
@@ -34,6 +34,7 @@ const FACTS_MAX: usize = 1000;
 #[derive(Default)]
 pub struct Ledger {
     pub remarks: Remarks,
+    connector: String,
     totals: Totals,
     periods: VecDeque<Period>,
     rejected_in_a_row: u64,
@@ -122,7 +123,8 @@ impl Ledger {
     pub fn balance(&self) -> Losses {
         let rejected = self.periods.iter().map(|period| period.rejected).sum();
         let expiry = self.recent_expiry();
-        let Remarked { damage: Damage { misfits, remedies, incidents }, notices, .. } = self.remarks.read();
+        let Remarked { damage: Damage { misfits, remedies, incidents, .. }, notices, .. } =
+            self.remarks.read();
 
         let rejections = self.totals.rejected.iter().map(|((stage, field), records)| Rejections {
             cause: (*stage).to_owned(),
@@ -138,7 +140,10 @@ impl Ledger {
 
         let incidents = incidents.into_values().map(|one| Notice {
             problem: one.problem,
-            remedy: format!("{} A restart of the task dismisses this notice.", one.remedy),
+            remedy: format!(
+                "{} `klamm connect accept {}` dismisses this notice.",
+                one.remedy, self.connector
+            ),
         });
         let notices = notices.into_values().map(|one| Notice { problem: one.problem, remedy: one.remedy });
         let notices: Vec<_> = incidents.chain(notices).collect();

@@ -1,14 +1,13 @@
-//! Keeps the [`Damage`] of each task among the notes of the offset store, until a user dismisses it.
+//! Keeps the [`Damage`] of each task among the notes of the offset store, until a repair or an acceptance.
 //!
 //! 1. A new field or incident is stored before the task's offsets pass its record. Counts follow every few seconds.
 //! 2. The first task takes over the notes of tasks that no longer exist.
-//! 3. A requested restart dismisses the damage, unless the task has failed, because tools restart those by themselves.
+//! 3. Each task follows each acceptance once, also if it did not run at that time. A restart dismisses nothing.
 //! 4. The key has the value of `schema.changes.reviewed`, so a new value dismisses it too.
 
-use crate::{job::Run, store::ConnectorOffsets, worker::Worker};
+use crate::{job::Run, store::ConnectorOffsets, task::resync::notes, worker::Worker};
 use klamm_connect_api::{Damage, Notes, Position, Remarks, Result};
 use klamm_connect_core::evolution::REVIEWED;
-use klamm_connect_state::{Restarts, State};
 use serde_json::json;
 use std::{sync::Arc, time::Duration};
 use tokio::time::{sleep, timeout};
@@ -16,7 +15,7 @@ use tokio::time::{sleep, timeout};
 const CONNECTOR: &str = "damage of";
 const TASK: &str = "task";
 
-const SAVE_INTERVAL: Duration = Duration::from_secs(5);
+const ROUNDS_PER_SAVE: u32 = 10;
 const LAST_SAVE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Returns each key with its note.
@@ -36,6 +35,22 @@ async fn remove_notes(worker: &Worker, notes: Vec<(Position, Position)>) -> Resu
 
 pub async fn forget_damage(worker: &Worker, connector: &str) -> Result<()> {
     remove_notes(worker, read_notes(worker, connector).await?).await
+}
+
+/// Returns the stored damage of each task, without what is accepted.
+pub async fn read_damage(worker: &Worker, connector: &str) -> Result<Vec<Damage>> {
+    notes::catch_up(worker).await?;
+    let all = read_notes(worker, connector).await?;
+    Ok(all.iter().map(|(_, note)| without_accepted(worker, connector, Damage::of_note(note))).collect())
+}
+
+fn acceptances(worker: &Worker, connector: &str) -> Vec<(u64, String)> {
+    notes::read(worker).acceptances.get(connector).cloned().unwrap_or_default()
+}
+
+fn without_accepted(worker: &Worker, connector: &str, mut damage: Damage) -> Damage {
+    acceptances(worker, connector).iter().for_each(|(number, text)| _ = damage.follow(*number, text));
+    damage
 }
 
 impl Run {
@@ -59,10 +74,12 @@ impl Run {
             key.get(TASK).is_some_and(|task| *task == own_key[TASK] || task.as_u64().is_some_and(is_orphan))
         });
 
-        let mut damage = Damage::default();
+        self.ledger.lock().connector.clone_from(&job.connector);
+        notes::catch_up(worker).await?;
+        let mut damage = without_accepted(worker, &job.connector, Damage::default());
         for (key, note) in &notes {
             if key.get(REVIEWED.name) == own_key.get(REVIEWED.name) {
-                damage.add_note(note);
+                damage.merge(without_accepted(worker, &job.connector, Damage::of_note(note)));
             }
         }
         notes.retain(|(key, _)| *key != own_key);
@@ -75,21 +92,23 @@ impl Run {
     }
 
     pub async fn keep_saving_counts(&self) {
-        loop {
-            sleep(SAVE_INTERVAL).await;
-            let _ = self.remarks().save().await; // the next round tries again
+        for round in (0..ROUNDS_PER_SAVE).cycle() {
+            sleep(notes::REFRESH_INTERVAL).await;
+
+            let remarks = self.remarks();
+            let accepted = acceptances(&self.worker, &self.job.connector);
+            let is_changed =
+                accepted.iter().filter(|(number, text)| remarks.accept(*number, text)).count() > 0;
+            if is_changed {
+                self.publish_losses();
+            }
+            if is_changed || round == ROUNDS_PER_SAVE - 1 {
+                let _ = remarks.save().await; // a later round tries again
+            }
         }
     }
 
-    /// `before` are the requests for a restart when the job began.
-    pub async fn close_ledger(&self, before: Restarts) {
-        let requested = self.worker.configs.read().restarts(&self.job).always;
-        let state = self.worker.reports.borrow().jobs.get(&self.job).map(|status| status.state);
-
-        let remarks = self.remarks();
-        if requested != before.always && state != Some(State::Failed) {
-            remarks.dismiss_damage();
-        }
-        let _ = timeout(LAST_SAVE_TIMEOUT, remarks.save()).await; // the next task then shows the earlier note
+    pub async fn close_ledger(&self) {
+        let _ = timeout(LAST_SAVE_TIMEOUT, self.remarks().save()).await; // the next task then shows the earlier note
     }
 }

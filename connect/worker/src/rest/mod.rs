@@ -1,5 +1,6 @@
 //! Connect's REST API. Each worker answers all requests itself.
 
+mod accept;
 mod access;
 mod action;
 mod audit;
@@ -10,6 +11,7 @@ mod plugins;
 mod resync;
 mod routes;
 mod secrets;
+mod verify;
 
 pub use access::Callers;
 pub use connectors::initial_state;

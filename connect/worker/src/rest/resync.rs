@@ -1,24 +1,16 @@
-//! The routes `/connectors/SOURCE/resync` and `/connectors/SINK/verify`. They store requests, which tasks carry out.
+//! The route `/connectors/SOURCE/resync`. It stores requests, which tasks carry out.
 
 use super::{Answer, Failure, connectors::config, reply};
 use crate::{
-    settings::clients::error,
-    task::{
-        Subscription,
-        resync::{
-            Consent, Sinks, course_of,
-            notes::{self, Board, Note, Place, Request},
-        },
+    task::resync::{
+        Consent, Sinks, course_of,
+        notes::{self, Board, Note, Place, Request},
     },
     worker::{Resolved, Worker},
 };
-use klamm_connect_api::{Direction, SourceTable, TableReader};
-use klamm_connect_client::{
-    CopyResync, CopyState, Resync, ResyncRequest, ResyncSummary, SnapshotState, Verification, VerifyRequest,
-    VerifyState,
-};
+use klamm_connect_api::{SourceTable, TableReader};
+use klamm_connect_client::{CopyResync, CopyState, Resync, ResyncRequest, ResyncSummary, SnapshotState};
 use klamm_connect_state::Target;
-use klamm_connect_transforms::Course;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
@@ -27,47 +19,35 @@ const ANNOTATIONS_KEPT: usize = 50;
 const ANNOTATION_BYTES_MAX: usize = 10_000;
 const SUMMARY_LINES: usize = 20;
 
-fn invalid(message: impl Into<String>) -> Failure {
+pub fn invalid(message: impl Into<String>) -> Failure {
     Failure(400, message.into())
 }
 
-fn parse<T: DeserializeOwned>(body: Value) -> Result<T, Failure> {
+pub fn parse<T: DeserializeOwned>(body: Value) -> Result<T, Failure> {
     serde_json::from_value(body).map_err(|error| invalid(format!("The body is invalid: {error}")))
 }
 
-fn resolve(worker: &Worker, name: &str) -> Result<Resolved, Failure> {
+pub fn resolve(worker: &Worker, name: &str) -> Result<Resolved, Failure> {
     Ok(worker.resolve(name, name, &*config(worker, name)?)?)
 }
 
-fn check_running(worker: &Worker, name: &str) -> Result<(), Failure> {
+pub fn check_running(worker: &Worker, name: &str) -> Result<(), Failure> {
     let is_running = worker.configs.read().target(name) == Target::Started;
     if is_running { Ok(()) } else { Err(invalid(format!("{name} is paused or stopped. Resume it first."))) }
 }
 
-fn new_id(worker: &Worker) -> String {
-    let mut random = [0; 8];
-    worker.entropy.fill(&mut random);
-    format!("{:016x}", u64::from_be_bytes(random))
-}
-
 /// Returns `None` for a connector that reads no tables.
-async fn list_tables(source: &Resolved) -> Result<Option<(Vec<SourceTable>, Box<dyn TableReader>)>, Failure> {
+pub async fn list_tables(
+    source: &Resolved,
+) -> Result<Option<(Vec<SourceTable>, Box<dyn TableReader>)>, Failure> {
     let Some(mut reader) = source.plugin.table_reader(&source.settings, &source.context).await? else {
         return Ok(None);
     };
     Ok(Some((reader.list().await?, reader)))
 }
 
-async fn has_rows(reader: &mut dyn TableReader, table: &str) -> Result<bool, Failure> {
-    let mut page = reader.read(table, None).await?;
-    while page.rows.is_empty() && page.next.is_some() {
-        page = reader.read(table, page.next.as_deref()).await?;
-    }
-    Ok(!page.rows.is_empty())
-}
-
 /// A table can be named without its schema, if that is unambiguous.
-fn select<'a>(
+pub fn select<'a>(
     wanted: &[String],
     known: impl Iterator<Item = &'a String>,
 ) -> Result<BTreeSet<String>, Failure> {
@@ -188,7 +168,9 @@ async fn new_requests(worker: &Worker, name: &str, wanted: &[String]) -> Result<
     let names = select(wanted, tables.iter().map(|table| &table.name))?;
 
     let request = |table: SourceTable| match course_of(&source.settings, &table) {
-        Ok(course) => Ok(Request { id: new_id(worker), table, topic: course.topic, rate: None }),
+        Ok(course) => {
+            Ok(Request { id: notes::new_id(worker), table, topic: course.topic, rate: None, consent: None })
+        }
         Err(obstacle) => Err(invalid(format!("{} cannot be resynced: {obstacle}.", table.name))),
     };
     tables.into_iter().filter(|table| names.contains(&table.name)).map(request).collect()
@@ -285,138 +267,6 @@ pub fn summary(worker: &Worker, source: &str) -> Option<ResyncSummary> {
     resyncs.sort_by_key(Resync::is_done);
     let lines = resyncs.iter().map(|one| format!("{} id={}: {}", one.table, one.id, one.progress()));
     Some(ResyncSummary { annotation, progress: lines.take(SUMMARY_LINES).collect() })
-}
-
-/// Compares the copies of a sink, or all copies of a source.
-pub async fn verify(worker: &Worker, name: &str, body: Value) -> Answer {
-    let VerifyRequest { tables, rate } = parse(body)?;
-    if rate == Some(0) {
-        return Err(invalid("The rate must be positive."));
-    }
-
-    let named = resolve(worker, name)?;
-    let existing = named.context.cluster.metadata(None).await.map_err(error)?.topics;
-    let existing = BTreeSet::from_iter(existing.iter().map(|topic| topic.name.to_string()));
-
-    let mut found = find_copies(worker, name, &named, &existing, !tables.is_empty()).await?;
-    if found.is_empty() {
-        return Err(invalid(format!(
-            "{name} has no copy to compare. That needs a CDC or JDBC source and a JDBC or table sink in this Connect \
-             cluster, and a topic between them."
-        )));
-    }
-    let names = select(&tables, found.iter().map(|(copy, _)| &copy.table))?;
-    found.retain(|(copy, _)| names.is_empty() || names.contains(&copy.table));
-
-    let mut reports = Vec::new();
-    let mut requests = Vec::new();
-    for (copy, request) in found {
-        check_running(worker, &copy.source).and(check_running(worker, &copy.sink))?;
-        reports.push(verification(&copy, &request, None));
-        if !existing.contains(&request.topic) {
-            requests.push((copy.clone(), Note::Verification(without_topic(&copy, &request))));
-        }
-        requests.push((copy, Note::Request(Request { rate, ..request })));
-    }
-    notes::write(worker, &requests).await?;
-    reply(202, json!({"tables": reports}))
-}
-
-/// No task has the topic, so none would answer.
-fn without_topic(Place { source, table, .. }: &Place, request: &Request) -> Verification {
-    let reason = request.table.obstacle.clone().unwrap_or_else(|| {
-        format!("it has no topic; `klamm connect resync {source} {table} --execute` sends its rows")
-    });
-    Verification {
-        id: request.id.clone(),
-        state: VerifyState::Failed,
-        reasons: vec![reason],
-        ..Verification::default()
-    }
-}
-
-/// It leaves out the tables that have neither an `existing` topic nor rows to compare. A user who names tables learns
-/// their obstacles all the same.
-async fn find_copies(
-    worker: &Worker,
-    name: &str,
-    named: &Resolved,
-    existing: &BTreeSet<String>,
-    has_names: bool,
-) -> Result<Vec<(Place, Request)>, Failure> {
-    let is_sink = named.plugin.about().direction == Direction::Sink;
-    let mut sources = Vec::from_iter(worker.configs.read().connectors().keys().cloned());
-    sources.retain(|source| (source == name) != is_sink);
-
-    let sinks = Sinks::of(worker);
-    let mut found = Vec::new();
-    for source_name in sources {
-        let listed = async {
-            let source = resolve(worker, &source_name)?;
-            Ok::<_, Failure>((list_tables(&source).await?, source.settings))
-        };
-        let (tables, settings) = match listed.await {
-            Err(_) if is_sink && !may_feed(worker, &source_name, named) => continue,
-            listed => {
-                listed.map_err(|Failure(status, cause)| Failure(status, format!("{source_name}: {cause}")))?
-            }
-        };
-
-        let Some((tables, mut reader)) = tables else { continue };
-        for table in tables {
-            let Ok(Course { topic, .. }) = Course::of(&settings, &table.topic) else { continue };
-            for sink in sinks.with_copy_of(&topic) {
-                if is_sink && sink != name {
-                    continue;
-                }
-                // A table that cannot be read must not pass for an empty one.
-                if existing.contains(&topic)
-                    || (has_names && table.obstacle.is_some())
-                    || (table.obstacle.is_none()
-                        && !table.lacks_key
-                        && has_rows(reader.as_mut(), &table.name).await.unwrap_or(true))
-                {
-                    let request = Request {
-                        id: new_id(worker),
-                        table: table.clone(),
-                        topic: topic.clone(),
-                        rate: None,
-                    };
-                    found.push((Place::new(&source_name, &table.name).in_sink(&sink), request));
-                }
-            }
-        }
-    }
-    Ok(found)
-}
-
-/// A source that is down must not pass for one without tables, unless it is known to write only other topics.
-fn may_feed(worker: &Worker, source: &str, sink: &Resolved) -> bool {
-    let topics = worker.statuses.read().topics.get(source).cloned().unwrap_or_default();
-    let Ok(subscription) = Subscription::of(&sink.settings) else { return false };
-
-    topics.is_empty()
-        || topics.iter().any(|topic| subscription.includes(&topic.as_str().into(), false) != Ok(false))
-}
-
-fn verification(copy: &Place, request: &Request, report: Option<&Verification>) -> Verification {
-    let Place { source, table, sink } = copy.clone();
-    let report = report.cloned().unwrap_or_default();
-    Verification { id: request.id.clone(), source, table, sink, topic: request.topic.clone(), ..report }
-}
-
-pub async fn list_verifications(worker: &Worker, name: &str) -> Answer {
-    config(worker, name)?;
-    notes::catch_up(worker).await?;
-    let board = notes::read(worker);
-
-    let own = board
-        .requests
-        .iter()
-        .filter(|(copy, _)| copy.sink == name || (copy.source == name && !copy.sink.is_empty()));
-    let reports =
-        Vec::from_iter(own.map(|(copy, request)| verification(copy, request, board.verification(copy))));
-    reply(200, json!({"tables": reports}))
 }
 
 #[cfg(test)]

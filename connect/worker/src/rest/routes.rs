@@ -1,9 +1,10 @@
 //! The routes. In the actions, `w` is the worker and `r` the request.
 
 use super::{
-    Answer, Request, about,
+    Answer, Request, about, accept,
     action::Action::{Later, Now},
-    connectors as to, health, level, no_route, offsets, plugins, reply, resync, set_level, wrong_method,
+    connectors as to, health, level, no_route, offsets, plugins, reply, resync, set_level, verify,
+    wrong_method,
 };
 use crate::worker::Worker;
 use axum::{
@@ -62,8 +63,11 @@ fn of_connector() -> Router {
         .route("/topics/reset", put(Later(|w, r| to::reset_topics(w, &r.name).boxed())))
         .route("/resync", get(Later(|w, r| resync::list(w, &r.name).boxed())))
         .route("/resync", post(Later(|w, r| async { resync::start(w, &r.name, r.json()?).await }.boxed())))
-        .route("/verify", get(Later(|w, r| resync::list_verifications(w, &r.name).boxed())))
-        .route("/verify", post(Later(|w, r| async { resync::verify(w, &r.name, r.json()?).await }.boxed())))
+        .route("/verify", get(Later(|w, r| verify::list_verifications(w, &r.name).boxed())))
+        .route("/verify", post(Later(|w, r| async { verify::verify(w, &r.name, r.json()?).await }.boxed())))
+        .route("/repair", get(Later(|w, r| verify::list_repairs(w, &r.name).boxed())))
+        .route("/repair", post(Later(|w, r| async { verify::repair(w, &r.name, r.json()?).await }.boxed())))
+        .route("/accept", post(Later(|w, r| async { accept::accept(w, &r.name, r.json()?).await }.boxed())))
         .route("/offsets", get(Later(|w, r| offsets::get(w, &r.name).boxed())))
         .route(
             "/offsets",

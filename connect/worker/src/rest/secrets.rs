@@ -110,7 +110,7 @@ pub fn conceal(request: &Request, answer: Answer) -> Answer {
     let own = view(path.get(1).copied().unwrap_or_default());
 
     // These answers repeat the errors of several connectors.
-    if matches!(path[..], ["iceberg", ..] | ["connectors", _, "resync" | "verify"]) {
+    if matches!(path[..], ["iceberg", ..] | ["connectors", _, "resync" | "verify" | "repair" | "accept"]) {
         let configs = request.worker.configs.read().connectors().clone();
         own.secrets.get_or_init(|| secrets_of(&request.worker, configs.values().map(|config| &**config)));
     }

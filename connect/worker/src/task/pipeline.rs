@@ -16,7 +16,7 @@ use klamm_connect_api::{
 };
 use klamm_connect_converters::{HeaderConverter, converter, json::lacks_schemas};
 use klamm_connect_core::{
-    DataError, Distortion, Distortions, Header, Problem, Record, SchemaRef, Settings, Value,
+    Data, DataError, Distortion, Distortions, Header, Problem, Record, SchemaRef, Settings, Value,
     carried::{Carried, Cause, VALUES_HEADER},
     changed,
     evolution::LogPosition,
@@ -296,6 +296,45 @@ impl Pipeline {
         Ok(Outcome::Passed(Encoded { topic, partition, timestamp, key, value, headers }))
     }
 
+    /// Takes a source's record to a `sink` without a converter for its value, which could hide a change. The key must
+    /// have the same bytes as in the topic. `place` gives it an origin.
+    pub(super) async fn hand_over(
+        &mut self,
+        sink: &mut Self,
+        run: &Run,
+        record: Record,
+        place: impl FnOnce(Arc<str>, Option<&Bytes>) -> Origin,
+    ) -> Result<Outcome<SinkRecord>> {
+        let mut record = match self.transform(record, None) {
+            Outcome::Passed(record) => record,
+            Outcome::Filtered => return Ok(Outcome::Filtered),
+            Outcome::Bad(fault) => return Ok(Outcome::Bad(fault)),
+        };
+
+        let topic = record.topic.clone();
+        let key = converted!(
+            retry!(run, self.retries, self.key.0.encode(&topic, &record.key)),
+            KeyConverter,
+            self.key
+        );
+        let types = self.carrier.describe(0, &record, key.as_ref());
+        let text = types.as_ref().map(|types| self.headers.0.encode(&types.data)).transpose()?.flatten();
+        let header =
+            |name: &str| text.clone().filter(|_| types.as_ref().is_some_and(|types| types.name == name));
+
+        record.key =
+            converted!(sink.decode_key(run, &topic, key.as_ref(), &header).await, KeyConverter, sink.key);
+        record.headers.extend(types.clone());
+        let origin =
+            Origin { logged: LogPosition::of_event(&record.value.value), ..place(topic, key.as_ref()) };
+        record.partition = Some(origin.partition.1);
+
+        let outcome = sink.receive(record, origin);
+        self.take_changes();
+        sink.take_changes();
+        outcome
+    }
+
     /// Leaves out texts of the header until the record fits, because a source does not stop for a value.
     pub(super) fn shorten(&mut self, record: &mut Encoded, bytes_max: usize) -> Result<()> {
         let Some(at) = record.values_header().filter(|_| record.size() > bytes_max) else { return Ok(()) };
@@ -325,18 +364,8 @@ impl Pipeline {
         let header = |name: &str| raw.headers.iter().rfind(|one| *one.key == *name.as_bytes())?.value.clone();
         let surroundings = Surroundings { header: &header };
 
-        let key = converted!(
-            match self.carrier.read(0, raw.key.as_ref(), &header) {
-                Some(typed) => typed.map_err(Error::from),
-                None => retry!(
-                    run,
-                    self.retries,
-                    self.key.0.decode_fetched(topic, raw.key.as_ref(), surroundings)
-                ),
-            },
-            KeyConverter,
-            self.key
-        );
+        let key =
+            converted!(self.decode_key(run, topic, raw.key.as_ref(), &header).await, KeyConverter, self.key);
         let mut value = converted!(
             match self.carrier.read(1, raw.value.as_ref(), &header) {
                 Some(typed) => typed.map_err(Error::from),
@@ -361,8 +390,24 @@ impl Pipeline {
         let (partition, timestamp) = (Some(*partition), Some(raw.timestamp.0).filter(|time| *time >= 0));
         let origin = Origin { logged: LogPosition::of_event(&value.value), ..received.origin.clone() };
         let record = Record { topic: topic.clone(), partition, timestamp, key, value, headers };
+        self.receive(record, origin)
+    }
 
-        Ok(match self.transform(record, Some(raw.offset.0)) {
+    async fn decode_key(
+        &mut self,
+        run: &Run,
+        topic: &str,
+        key: Option<&Bytes>,
+        header: &(dyn Fn(&str) -> Option<Bytes> + Sync),
+    ) -> Result<Data> {
+        match self.carrier.read(0, key, header) {
+            Some(typed) => Ok(typed?),
+            None => retry!(run, self.retries, self.key.0.decode_fetched(topic, key, Surroundings { header })),
+        }
+    }
+
+    fn receive(&mut self, record: Record, origin: Origin) -> Result<Outcome<SinkRecord>> {
+        Ok(match self.transform(record, Some(origin.offset)) {
             Outcome::Passed(mut record) => {
                 converted!(self.carrier.receive(&mut record), ValueConverter, self.value, Trace::DeadLetter);
                 Outcome::Passed(SinkRecord { record, origin })

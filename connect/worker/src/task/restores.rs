@@ -9,7 +9,7 @@ use crate::{
     settings::clients::error,
     worker::{Resolved, Worker},
 };
-use klamm_connect_api::{Error, LogId, Notes, Position, Result};
+use klamm_connect_api::{DriftKind, Error, LogId, Notes, Position, Result};
 use klamm_connect_core::{Settings, common::RUNS_IN_DRILL};
 use klamm_private::DescribeOrigin;
 use klamm_sdk::Cluster;
@@ -191,6 +191,7 @@ async fn check_logs(run: &Run, cluster: &Cluster, known: &mut Topics) -> Result<
 fn report(run: &Run, topic: &str) {
     run.remarks().record_drift(
         topic,
+        Some(DriftKind::Gap),
         "restore",
         format!("{topic} was restored or its cluster replaced, so it may lack records that the source's offsets pass"),
         format!(

@@ -9,7 +9,7 @@ use super::{
     errors::{BadRecords, DeadLetters, Fault, Stage},
     incarnations,
     pipeline::{Outcome, Pipeline},
-    resync::{CopyKeeper, store_rejections},
+    resync::{CopyKeeper, review_start, store_of_sink, store_rejections},
 };
 use crate::{
     bugs::Bug,
@@ -21,7 +21,8 @@ use crate::{
     worker::Resolved,
 };
 use klamm_connect_api::{
-    Error, Misfit, Offsets, Origin, Rejected, Remarks, Result, SinkRecord, SinkTask, TopicPartition,
+    DriftKind, Error, Misfit, Offsets, Origin, Rejected, Remarks, Result, SinkRecord, SinkTask,
+    TopicPartition,
 };
 use klamm_connect_core::evolution::{UNCHANGED_HEADER, header_text, unchanged_fields};
 use klamm_types::invariant;
@@ -119,7 +120,15 @@ impl Sink<'_> {
             }
             let stored = retry!(run, CONNECTOR, async { self.task.lock().await.open(&logs).await })?;
             self.consumer.deletes_rows = self.task.lock().await.deletes_rows();
+            self.consumer.is_copy = self.task.lock().await.replaces_rows();
             let (told, reading) = self.consumer.find_starts(&stored).await?;
+            if self.consumer.is_copy {
+                let starts =
+                    told.iter().map(|(partition, start)| (partition.clone(), start.at.offset)).collect();
+                review_start(run, self.resolved, &**self.task.lock().await, &starts);
+            }
+            store_of_sink(run, self.consumer.is_copy).await?;
+
             retry!(run, CONNECTOR, async { self.task.lock().await.resume(&told).await })?;
             self.consumed = self.consumer.seek(&reading).await?;
         }
@@ -136,7 +145,7 @@ impl Sink<'_> {
     }
 
     async fn consume_and_resync(&mut self, partitions: &[TopicPartition]) -> Result<Flow> {
-        let keeper = CopyKeeper::new(self.run, self.resolved, self.task, partitions);
+        let keeper = CopyKeeper::new(self.run, self.resolved, self.task, partitions, self.consumer.is_copy);
         let consume = async {
             let end = self.consume(&keeper).await;
             // The keeper must not be dropped in a call of the task, or while it has locked rows.
@@ -256,6 +265,7 @@ impl Sink<'_> {
         if !skipped_rows.is_empty() && self.resolved.plugin.keeps_copies() {
             retry!(self.run, BROKERS, store_rejections(self.run, &skipped_rows))?;
         }
+        store_of_sink(self.run, self.consumer.is_copy).await?;
         retry!(self.run, BROKERS, self.remarks.save_news())?;
 
         for part in raw[..count].chunk_by(|one, next| one.origin.partition == next.origin.partition) {
@@ -287,9 +297,12 @@ impl Sink<'_> {
         self.run.ledger.lock().count_filtered();
 
         if self.pipeline.has_dropped_truncate() && self.task.lock().await.deletes_rows() {
-            self.remarks.record_drift(topic, "truncate",
+            self.remarks.record_drift(
+                topic,
+                Some(DriftKind::Removal),
+                "truncate",
                 format!("the copy still has the rows that the TRUNCATE at offset {offset} of {topic}-{index} removed"),
-                "Run `klamm connect resync SOURCE TABLE`. Or empty the copy, and let the source send all rows again.",
+                self.consumer.remedy("empty the copy, and let the source send all rows again"),
             );
         }
     }

@@ -85,7 +85,7 @@ fn the_resyncs_of_f4136dd8_go_on() {
         let report = CopyResync { state: CopyState::Done, deleted: 1, ..CopyResync::default() };
         let repair = Repair { consent, report: report.clone(), ..board.repairs[&waiting].clone() };
         let entries = worker.offsets.table.read().entries().len();
-        notes::write(&worker, &[(waiting.clone(), Note::Repair(repair))]).await.unwrap();
+        notes::write(&worker, &[(waiting.clone(), Note::Repair(repair.into()))]).await.unwrap();
         assert_eq!(notes::read(&worker).report(&waiting, ITEMS_ID), Some(&report));
         assert_eq!(worker.offsets.table.read().entries().len(), entries);
     });

@@ -1,4 +1,4 @@
-//! Resync and verify on the page of a connector.
+//! Resync, verify and repairs on the page of a connector.
 
 use super::{CLASS, short};
 use crate::{
@@ -28,15 +28,18 @@ pub async fn section(visit: &Visit, worker: &Worker, pool: usize, info: &Info) -
         return html! {};
     }
 
-    let both = futures::future::try_join(
-        worker.client.resyncs(&visit.name),
-        worker.client.verifications(&visit.name),
-    );
-    let Ok(Ok((mut resyncs, mut reports))) = tokio::time::timeout(ANSWER_MAX, both).await else {
+    let (client, name) = (&worker.client, &visit.name);
+    let all = futures::future::join3(client.resyncs(name), client.verifications(name), client.repairs(name));
+    let Ok((Ok(mut resyncs), Ok(mut reports), repairs)) = tokio::time::timeout(ANSWER_MAX, all).await else {
         return html! {};
     };
     resyncs.sort_by_key(Resync::is_done);
-    reports.sort_by_key(|report| report.state == VerifyState::Equal);
+
+    // A requested repair is in both lists.
+    let mut repairs = repairs.unwrap_or_default();
+    repairs.retain(|repair| reports.iter().all(|report| report.id != repair.id));
+    reports.extend(repairs);
+    reports.sort_by_key(|report| (report.state.is_clean(), std::cmp::Reverse(report.ended_ms)));
 
     let pool = &pool.to_string();
     let dialog = |label: &str, verb: &str, purpose: &str| {
@@ -63,7 +66,7 @@ pub async fn section(visit: &Visit, worker: &Worker, pool: usize, info: &Info) -
         }
         @if !reports.is_empty() {
             @let rows = html! { @for report in reports.iter().take(TABLES_SHOWN) { (report_row(report)) } };
-            @let columns = ["Table", "Sink", "Result", ">Rows", ">Missing", ">Extra", ">Changed", "Details"];
+            @let columns = ["Table", "Sink", "Result", "Time", ">Rows", ">Missing", ">Extra", ">Changed", "Details"];
             (ui::table("Comparisons", &columns, rows))
         }
     }
@@ -95,19 +98,19 @@ fn report_row(report: &Verification) -> Html {
     let result = match report.state {
         VerifyState::Running => ui::badge(Tone::Plain, "Running"),
         VerifyState::Equal => ui::badge(Tone::Good, "Equal"),
+        VerifyState::Repaired => ui::badge(Tone::Good, "Repaired"),
         VerifyState::Different => ui::badge(Tone::Warn, "Different"),
         VerifyState::Skipped => ui::badge(Tone::Plain, "Skipped"),
         VerifyState::Failed => ui::badge(Tone::Bad, "Failed"),
     };
-    let doubts = report.reasons.iter().chain(&report.warning).cloned();
-    let details = report.differences.iter().map(ToString::to_string).chain(doubts);
 
     html! { tr {
         td.name { (Name(&report.table)) }
         td.name { (Name(&report.sink)) }
         td { (result) }
+        td { (report.time()) }
         @for count in [report.rows, report.missing, report.extra, report.changed] { td.number { (count) } }
-        td { @for line in details { (text::line(&line)) br; } }
+        td { @for line in report.details() { (text::line(&line)) br; } }
     } }
 }
 

@@ -2,7 +2,7 @@
 
 mod delivery;
 mod link;
-mod partitioner;
+pub(crate) mod partitioner;
 mod queue;
 
 use crate::{Cluster, Result, mutants, refused};

@@ -1,6 +1,7 @@
 //! The partition of a key, as Kafka's own producers choose it.
 
-pub(super) fn partition_of(key: &[u8], partition_count: usize) -> usize {
+#[must_use]
+pub fn partition_of(key: &[u8], partition_count: usize) -> usize {
     (murmur2(key) & 0x7fff_ffff) as usize % partition_count
 }
 

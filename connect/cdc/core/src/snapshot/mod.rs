@@ -34,18 +34,15 @@ const MOVED_BYTES_MAX: usize = 16 << 10;
 pub struct KnownTable {
     pub name: TableName,
     pub identity: String,
-    has_key: bool,
+    pub has_key: bool,
     /// Its snapshot is due, and is that of an outbox.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_outbox: bool,
     /// The id of its current or last snapshot, if that is a resync.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub resync: Option<String>,
-    /// It needs another resync after any that is under way, which frequent cascades would otherwise never let end.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub is_stale: bool,
     #[serde(default)]
-    foreign_keys: u32,
+    pub foreign_keys: u32,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub successor: Option<u32>,
     /// A truncate was skipped since its last resync began, so its copies may be the only place with those rows.
@@ -256,10 +253,6 @@ impl Snapshots {
                 same.is_some_and(|place| !self.tables[place].is_outbox) && self.scan.cursor.is_some();
             let is_outbox = is_pending && demand == Demand::Outbox && !has_cursor;
 
-            let is_stale = match same.map(|place| &self.tables[place]) {
-                Some(known) => known.is_stale || known.foreign_keys != foreign_keys,
-                None => !is_due && foreign_keys > 0,
-            } && demand != Demand::Nothing;
             let was_emptied = !is_resync && place.is_some_and(|place| self.tables[place].was_emptied);
             let was_archived = !is_resync && place.is_some_and(|place| self.tables[place].was_archived);
             // It counts as known only once a resync has passed the doubt on.
@@ -285,7 +278,6 @@ impl Snapshots {
                     has_key,
                     is_outbox,
                     resync,
-                    is_stale,
                     foreign_keys,
                     successor,
                     was_emptied,

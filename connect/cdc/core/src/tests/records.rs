@@ -2,7 +2,7 @@
 
 use super::{config, server::Server, settings, text_at};
 use crate::{
-    Change, Event, Operation, SourceBlock, Table, TableName, alterations::reread_or_report, plugin,
+    Change, Event, Operation, SourceBlock, Table, TableName, alterations::report_columns, plugin,
     records::RecordWriter, source_block::field,
 };
 use klamm_connect_api::{Remarks, Result};
@@ -34,22 +34,22 @@ fn update(lines: &str, unavailable: &[usize]) -> Result<Vec<Record>> {
 }
 
 #[test]
-fn no_snapshot_publishes_a_column_that_may_have_escaped_its_mask() {
+fn no_repair_copies_a_column_that_may_have_escaped_its_mask() {
     for (lines, expected) in [
-        ("", Some(true)),
-        ("column.blacklist=s.other.ssn", Some(true)),
-        ("column.mask.with.3.chars=s.t.ssn,s.t.number", Some(true)),
-        ("column.blacklist=s.t.ssn", None),
-        ("column.mask.with.3.chars=s.t.ssn", None),
+        ("", true),
+        ("column.blacklist=s.other.ssn", true),
+        ("column.mask.with.3.chars=s.t.ssn,s.t.number", true),
+        ("column.blacklist=s.t.ssn", false),
+        ("column.mask.with.3.chars=s.t.ssn", false),
     ] {
-        let config = config(format!("klamm.reread.on.alter=true {lines}").trim());
+        let config = config(lines);
         let renamed = [
             ("added".to_owned(), ColumnChange::Declared),
             ("number".to_owned(), ColumnChange::Renamed { from: "ssn".into() }),
         ];
 
-        let rereads = reread_or_report(&config, &Remarks::default(), &TableName::new("s", "t"), &renamed);
-        assert_eq!(rereads.ok().map(|cause| cause.is_some()), expected, "{lines}");
+        let outcome = report_columns(&config, &Remarks::default(), &TableName::new("s", "t"), &renamed);
+        assert_eq!(outcome.is_ok(), expected, "{lines}");
     }
 }
 

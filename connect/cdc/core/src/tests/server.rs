@@ -131,10 +131,7 @@ impl Database for Server {
 
         let position = resume.map_or(state.log.len(), |resume| position_of(resume.offset));
         if position < state.purged.max(state.confirmed) {
-            return Ok(Opened::PositionLost {
-                cause: format!("{position} is purged"),
-                is_same_database: true,
-            });
+            return Ok(Opened::PositionLost { cause: format!("{position} is purged") });
         }
 
         let source = SourceBlock::new(config, "simulated", &[]);

@@ -6,7 +6,7 @@ use super::{
     text_at,
 };
 use crate::alterations::report_dropped_partition;
-use klamm_connect_api::{Error, Position, SnapshotEvent, SourceTask};
+use klamm_connect_api::{DriftKind, Error, Position, SnapshotEvent, SourceTask};
 use klamm_connect_core::Record;
 use serde_json::json;
 
@@ -138,7 +138,6 @@ async fn each_repeated_snapshot_is_a_resync_and_an_outbox_gets_none() {
         ("", "", 4, ""),
         ("snapshot.mode=always", "", 4, "began s.a, ended s.a"),
         ("", "replaced", 4, "doubted s.a, ended s.a"),
-        ("klamm.reread.on.alter=true", "altered", 4, "began s.a, ended s.a"),
         (OUTBOX, "returned", 0, ""),
         (&elsewhere, "altered", 4, "doubted s.a, ended s.a"),
         ("", "reset", 4, "doubted s.a, ended s.a"),
@@ -153,36 +152,40 @@ async fn each_repeated_snapshot_is_a_resync_and_an_outbox_gets_none() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_resync_after_a_skipped_truncate_needs_consent() {
-    const SETTINGS: &str = "table.include.list=s.a klamm.reread.on.alter=true";
-
-    for mode in ["initial", "always"] {
+async fn a_truncate_is_repaired_unless_the_user_skips_it() {
+    for (skipped, kinds, events) in
+        [("", &[DriftKind::Removal][..], "began s.a"), ("skipped.operations=t", &[], "doubted s.a")]
+    {
+        let settings = format!("table.include.list=s.a {skipped}");
         let pipeline = Pipeline::with_rows();
-        pipeline.run(SETTINGS, 9).await;
+        pipeline.run(settings.trim(), 9).await;
         pipeline.server.run("a", Statement::Truncate);
-        pipeline.run(SETTINGS, 9).await;
+        pipeline.run(settings.trim(), 9).await;
+        assert_eq!(Vec::from_iter(pipeline.remarks.take_drifts().iter().map(|drift| drift.kind)), kinds);
 
-        pipeline.server.0.lock().identity = "altered".into();
-        let mut task = pipeline.start(&format!("{SETTINGS} snapshot.mode={mode}")).await.unwrap();
-        assert_eq!(snapshot_events(&mut task), "doubted s.a");
+        let mut task = pipeline.start("table.include.list=s.a snapshot.mode=always").await.unwrap();
+        assert_eq!(snapshot_events(&mut task), events);
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_first_resync_of_a_former_archive_needs_consent() {
-    const SETTINGS: &str = "table.include.list=s.a klamm.reread.on.alter=true";
+async fn only_the_first_resync_of_a_former_archive_needs_consent() {
+    const SETTINGS: &str = "table.include.list=s.a";
+    let doubted = "doubted s.a, ended s.a";
+    let began = "began s.a, ended s.a";
 
-    for (archive, mode) in
-        [("skipped.operations=d", "initial"), ("klamm.ignore.dropped.partitions=true", "always")]
-    {
+    // A table that was never truncated is no former archive.
+    for (archive, first) in [
+        ("skipped.operations=d", doubted),
+        ("klamm.ignore.dropped.partitions=true", doubted),
+        ("skipped.operations=t", began),
+    ] {
         let pipeline = Pipeline::with_rows();
         pipeline.run(&format!("{SETTINGS} {archive}"), 9).await;
         pipeline.run(SETTINGS, 9).await;
 
-        for (identity, events) in [("one", "doubted s.a, ended s.a"), ("two", "began s.a, ended s.a")] {
-            pipeline.server.0.lock().identity = identity.into();
-            let mut task = pipeline.start(&format!("{SETTINGS} snapshot.mode={mode}")).await.unwrap();
-
+        for events in [first, began] {
+            let mut task = pipeline.start(&format!("{SETTINGS} snapshot.mode=always")).await.unwrap();
             pipeline.poll(&mut task, 9).await;
             assert_eq!(snapshot_events(&mut task), events, "{archive}");
         }
@@ -190,20 +193,8 @@ async fn the_first_resync_of_a_former_archive_needs_consent() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_table_that_was_never_truncated_is_no_former_archive() {
-    const SETTINGS: &str = "table.include.list=s.a klamm.reread.on.alter=true";
-    let pipeline = Pipeline::with_rows();
-    pipeline.run(&format!("{SETTINGS} skipped.operations=t"), 9).await;
-
-    pipeline.server.0.lock().identity = "altered".into();
-    let mut task = pipeline.start(&format!("{SETTINGS} skipped.operations=none")).await.unwrap();
-    pipeline.poll(&mut task, 9).await;
-    assert_eq!(snapshot_events(&mut task), "began s.a, ended s.a");
-}
-
-#[tokio::test(start_paused = true)]
 async fn the_resync_after_a_dropped_partition_needs_consent_and_tells_other_consumers() {
-    const SETTINGS: &str = "table.include.list=s.a klamm.reread.on.alter=true";
+    const SETTINGS: &str = "table.include.list=s.a";
     let pipeline = Pipeline::with_rows();
     pipeline.run(SETTINGS, 9).await;
 

@@ -1,8 +1,8 @@
 //! Foreign keys whose cascades the server does not log. A change of a parent is the only sign of them.
 
 use super::{Definitions, lookup};
-use crate::{check, client::Connection, failure::Result, server::shared_name};
-use klamm_cdc::{Event, Operation, Table, settings::REREAD_CASCADES};
+use crate::{client::Connection, failure::Result, server::shared_name};
+use klamm_cdc::{Event, Operation, Table};
 use klamm_cdc_mysql_schema::{Reference, Statement, TableName};
 use std::collections::{BTreeSet, HashMap};
 
@@ -36,28 +36,23 @@ impl Children {
 
 impl Definitions {
     fn follows_cascades(&self) -> bool {
-        self.server.config.settings.flag(&REREAD_CASCADES) && !self.server.logs_cascades()
+        !self.server.logs_cascades()
     }
 
     pub fn children(&self, parent: &TableName) -> Option<&Children> {
         self.children.get(parent)
     }
 
-    /// Learns the parents of tables. Otherwise it reports each table once, so that a dismissed incident does not
-    /// return.
+    /// Learns the parents of tables.
     pub async fn review_cascades(&mut self, connection: &mut Connection) -> Result<()> {
         let follows = self.follows_cascades();
-        let due = self.state.captures.iter().filter(|(name, capture)| {
-            if follows { !self.reviewed.contains(name) } else { capture.has_cascade.is_none() }
-        });
-        let names: Vec<_> = due.map(|(name, _)| name.clone()).take(TABLES_PER_REVIEW).collect();
+        let due = self.state.captures.keys().filter(|name| follows && !self.reviewed.contains(name));
+        let names: Vec<_> = due.take(TABLES_PER_REVIEW).cloned().collect();
 
         let mut references = HashMap::new();
         for name in names {
-            if follows && self.server.config.may_repeat(&shared_name(&name))? {
+            if !self.server.config.is_outbox(&shared_name(&name))? {
                 self.learn_parents(connection, &name, &mut references).await?;
-            } else if self.state.captures[&name].has_cascade.is_none() {
-                self.report_cascade(connection, &name).await?;
             }
             self.reviewed.insert(name);
         }
@@ -71,17 +66,6 @@ impl Definitions {
                     .0
                     .push((child.clone(), reference.clone()));
             }
-        }
-        Ok(())
-    }
-
-    async fn report_cascade(&mut self, connection: &mut Connection, name: &TableName) -> Result<()> {
-        let definition = lookup::read_definition(&self.server, connection, name).await?;
-        let notice = definition.ok().and_then(|(_, sql)| check::find_cascade(&self.server, name, &sql));
-
-        self.edit().captures.entry(name.clone()).or_default().has_cascade = Some(notice.is_some());
-        if let Some(notice) = notice {
-            self.remarks.record_incident(&format!("cascade in {name}"), notice.problem, notice.remedy);
         }
         Ok(())
     }
@@ -124,20 +108,17 @@ impl Definitions {
     }
 
     /// Takes each DDL statement, and the captured tables that it has altered.
-    pub(super) fn note_foreign_keys(&mut self, statement: &Statement, altered: &[TableName]) -> Result<()> {
+    pub(super) fn note_foreign_keys(&mut self, statement: &Statement, altered: &[TableName]) {
         let has_word = |words: &[&str]| lookup::has_word(statement, words);
         if !self.follows_cascades() || !has_word(&["REFERENCES", "FOREIGN", "CONSTRAINT", "RENAME", "CHANGE"])
         {
-            return Ok(());
+            return;
         }
         self.reviewed.clear();
 
         // No review may have seen the dropped key.
         for name in altered.iter().filter(|_| has_word(&["DROP"]) && has_word(&["FOREIGN", "CONSTRAINT"])) {
-            if self.server.config.may_repeat(&shared_name(name))? {
-                self.suspect_cascade(name);
-            }
+            self.suspect_cascade(name);
         }
-        Ok(())
     }
 }

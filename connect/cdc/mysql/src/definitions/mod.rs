@@ -291,7 +291,7 @@ impl Definitions {
         changes.retain(|change| change.concerns(&is_captured));
 
         let altered = changes.iter().filter(|change| change.kind == ChangeKind::Altered);
-        self.note_foreign_keys(statement, &Vec::from_iter(altered.map(|change| change.name.clone())))?;
+        self.note_foreign_keys(statement, &Vec::from_iter(altered.map(|change| change.name.clone())));
 
         let changed_ms = u64::from(transaction.end_seconds) * 1000;
         let cut_over = self.cut_over(&changes, &before, changed_ms)?;
@@ -330,7 +330,7 @@ impl Definitions {
             }
         }
 
-        changes.extend(self.empty_replaced(&changes)?);
+        self.note_replaced(&changes)?;
         Ok(changes)
     }
 
@@ -341,12 +341,6 @@ impl Definitions {
         altered: &[(String, ColumnChange)],
     ) -> Result<()> {
         self.layouts.remove(name);
-        self.edit()
-            .captures
-            .entry(name.clone())
-            .or_default()
-            .has_cascade
-            .take_if(|has_cascade| !*has_cascade);
 
         // Sinks could not use the records without a key.
         let has_gained_key =
@@ -356,11 +350,8 @@ impl Definitions {
         let mut altered = altered.to_vec();
         altered.retain(|(column, change)| *change != ColumnChange::Filled || !withheld.contains(&column));
 
-        let cause =
-            alterations::reread_or_report(&self.server.config, &self.remarks, &shared_name(name), &altered)?;
-        let cause = cause.or_else(|| has_gained_key.then(|| alterations::GAINED_KEY.to_owned()));
-
-        if cause.is_some() { self.renew(name, cause) } else { Ok(()) }
+        alterations::report_columns(&self.server.config, &self.remarks, &shared_name(name), &altered)?;
+        if has_gained_key { self.renew(name, Some(alterations::GAINED_KEY.to_owned())) } else { Ok(()) }
     }
 
     /// The stream has rows of the table, whose records declare the defaults of its new columns.

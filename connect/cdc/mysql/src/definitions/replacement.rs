@@ -6,19 +6,12 @@ use klamm_cdc::alterations;
 use klamm_cdc_mysql_schema::{Change, ChangeKind};
 
 impl Definitions {
-    /// Takes the changes of a statement that has been applied, and returns the truncations that must follow them.
-    /// They have the offset that renews the table, so no crash separates them from its rows.
-    pub(super) fn empty_replaced(&mut self, changes: &[Change]) -> Result<Vec<Change>> {
-        let mut truncations = Vec::new();
-
+    /// Takes the changes of a statement that has been applied.
+    pub(super) fn note_replaced(&mut self, changes: &[Change]) -> Result<()> {
         for Change { name, kind } in changes {
-            let shared = shared_name(name);
-            let (is_online_change, has_all_rows) = match kind {
-                ChangeKind::Created => (false, true),
-                ChangeKind::Renamed { from } => (
-                    is_helper_of(&from.table, &name.table),
-                    self.table(name).is_some() && self.server.config.may_repeat(&shared)?,
-                ),
+            let is_online_change = match kind {
+                ChangeKind::Created => false,
+                ChangeKind::Renamed { from } => is_helper_of(&from.table, &name.table),
                 _ => continue,
             };
 
@@ -28,15 +21,17 @@ impl Definitions {
             }
             self.edit().captures.entry(name.clone()).or_default().successor = Some(rand::random());
 
-            let config = &self.server.config;
-            if !is_online_change
-                && alterations::truncate_or_report(config, &self.remarks, &shared, has_all_rows)?
-            {
-                truncations.push(Change { name: name.clone(), kind: ChangeKind::Truncated });
-            } else if *kind != ChangeKind::Created || config.rereads(&shared)? {
+            // The stream has all rows of a table that it has seen created.
+            let is_renamed = *kind != ChangeKind::Created;
+            if is_renamed {
                 self.renew(name, Some(alterations::REPLACED.to_owned()))?;
             }
+            if !is_online_change {
+                let (config, shared) = (&self.server.config, shared_name(name));
+                let has_resync = is_renamed && config.may_repeat(&shared)?;
+                alterations::report_replacement(config, &self.remarks, &shared, has_resync);
+            }
         }
-        Ok(truncations)
+        Ok(())
     }
 }

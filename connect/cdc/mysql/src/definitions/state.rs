@@ -25,8 +25,6 @@ pub struct Capture {
     pub is_streamed_whole: bool,
     #[serde(default)]
     pub columns: ColumnHistory,
-    /// `None` until the server has been asked.
-    pub has_cascade: Option<bool>,
     /// The foreign keys whose cascades reach it.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub parents: BTreeSet<Reference>,

@@ -145,6 +145,7 @@ impl Definitions {
                 let column = &target.table.columns[position].name;
                 self.remarks.record_drift(
                     &table,
+                    None,
                     &format!("members of {column}"),
                     format!("changes of {table}.{column} may have a ? in place of an emoji"),
                     "Set binlog_row_metadata=FULL on the server, and run `klamm connect resync` for the table.",

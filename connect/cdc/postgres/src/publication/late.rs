@@ -54,11 +54,6 @@ impl NewTables {
             let mut oids = vec![table.oid];
             oids.extend(plan.partitions.get(&table.oid).into_iter().flat_map(|partitions| partitions.keys()));
 
-            // Copies lack nothing after the snapshot, and they are what this setting is for.
-            if context.config.rereads(&name)? {
-                continue;
-            }
-
             // A snapshot makes up for inserts and updates.
             let writes = if context.config.wants_snapshot(&name)? { "0" } else { "n_tup_ins + n_tup_upd" };
             let sql = format!(
@@ -67,8 +62,10 @@ impl NewTables {
             );
 
             if !context.connection.query(&sql).await?.is_empty() {
-                context.remarks.record_incident(
-                    &format!("published {name}"),
+                context.remarks.record_drift(
+                    &name.to_string(),
+                    Some(klamm_connect_api::DriftKind::Values),
+                    "published",
                     format!(
                         "the new table {name} may have changed before it was published, which sends no events"
                     ),

@@ -228,6 +228,7 @@ impl Survey {
             {
                 context.remarks.record_drift(
                     &name.to_string(),
+                    None,
                     "unpublished",
                     format!("{name} lost its replica identity, and left the publication so that updates still work"),
                     "Give it a primary key. It then gets a resync.",

@@ -7,7 +7,6 @@ use crate::{
     pgoutput::{Relation, ReplicaIdentity},
     publication,
     server::Context,
-    visibility::View,
 };
 use klamm_cdc::{alterations, coverage};
 use klamm_connect_api::{Error, Result};
@@ -67,11 +66,7 @@ impl Tables {
         if known.columns != before || !altered.is_empty() {
             self.encoded = None;
         }
-        if let Some(cause) =
-            alterations::reread_or_report(&context.config, &context.remarks, &name, &altered)?
-        {
-            known.due = Some((View::take(&mut context.connection).await?.flushed.0, cause));
-        }
+        alterations::report_columns(&context.config, &context.remarks, &name, &altered)?;
         Ok(Some(stamp))
     }
 

@@ -9,6 +9,7 @@ mod options;
 mod parameters;
 mod public_key;
 mod query;
+mod ranges;
 #[cfg(test)]
 pub mod recorded;
 mod session;
@@ -20,6 +21,7 @@ pub use catalog::{Column, HISTORY_TABLE, MOST_PLACES, TableName, find_column, li
 pub use connection::{Connection, Parameter, Row, Statement};
 pub use failure::{Cause, Failure};
 pub use keyset::Keyset;
+pub use ranges::Ranges;
 pub use session::Database;
 pub use types::SqlType;
 

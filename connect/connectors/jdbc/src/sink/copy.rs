@@ -1,8 +1,11 @@
 //! Lists, locks and deletes the rows of a table, for resync and verify (docs/internals/resync.md).
 
 use super::{keys, state::TableState, statement::join, table::Table};
-use crate::database::{Cause, Column, Connection, Failure, Keyset, Row, Statement, TableName};
-use klamm_connect_api::{Page, RowId, StoredRow};
+use crate::database::{Cause, Column, Connection, Failure, Keyset, Ranges, Row, Statement, TableName};
+use klamm_connect_api::{
+    Page, RowId, StoredRow,
+    ranges::{KeyRange, RangeHash},
+};
 use klamm_connect_core::Settings;
 use serde_json::json;
 use std::sync::Arc;
@@ -73,15 +76,38 @@ impl KeyedTable {
         Ok(None)
     }
 
+    pub async fn hash(
+        &self,
+        connection: &mut Connection,
+        source: &RangeHash,
+    ) -> Result<Option<String>, Failure> {
+        let is_same_key = matches!(&self.keys[..], [key] if matches!(&key.columns[..], [column]
+            if column.name.eq_ignore_ascii_case(&source.key) && !column.is_nullable));
+        let ranges = Ranges::new(connection.dialect, &self.name, &self.columns, &source.key, &source.columns);
+        let Some(ranges) = ranges.filter(|_| is_same_key && connection.dialect.engine() == source.engine)
+        else {
+            return Ok(None);
+        };
+
+        connection.begin().await?;
+        let hash = ranges.hash(connection, &source.range).await?;
+        connection.commit().await?;
+        Ok(hash.map(|(_, hash)| hash))
+    }
+
     pub async fn scan(
         &self,
         connection: &mut Connection,
+        range: &KeyRange,
         after: Option<&str>,
     ) -> Result<Page<StoredRow>, Failure> {
         let (rank, mut key) =
             after.map(|after| self.decode(after.as_bytes())).transpose()?.unwrap_or_default();
         let Some(keyset) = self.keys.get(rank) else { return Ok(Page { rows: Vec::new(), next: None }) };
-        let statement = keyset.page(&keyset.texts(), &self.has_rank(rank), &key, PAGE_ROWS);
+        let within =
+            range.condition(connection.dialect.engine(), &connection.dialect.quote(&keyset.columns[0].name));
+        let condition = format!("{} AND {within}", self.has_rank(rank));
+        let statement = keyset.page(&keyset.texts(), &condition, &key, PAGE_ROWS);
 
         let mut rows = Vec::new();
         for row in connection.run(statement).await? {

@@ -18,11 +18,11 @@ pub struct Histories {
     refused: BTreeSet<String>,
 }
 
-fn store_of(schema: &str) -> TableName {
+pub fn store_of(schema: &str) -> TableName {
     TableName { schema: schema.to_owned(), name: HISTORY_TABLE.to_owned() }
 }
 
-fn creation(dialect: Dialect, schema: &str) -> String {
+pub fn creation(dialect: Dialect, schema: &str) -> String {
     let store = store_of(schema).quoted(dialect);
     let (text, options) = match dialect {
         Dialect::MySql => ("LONGTEXT", " CHARACTER SET utf8mb4 COLLATE utf8mb4_bin"),
@@ -48,7 +48,7 @@ async fn setup(connection: &mut Connection, schema: &str) -> Result<String, Fail
 }
 
 /// Separates the refusal of a statement outside of a transaction from an outage.
-async fn refusal<T>(
+pub async fn refusal<T>(
     connection: &mut Connection,
     outcome: Result<T, Failure>,
 ) -> Result<Result<T, Failure>, Failure> {

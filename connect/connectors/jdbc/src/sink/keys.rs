@@ -92,6 +92,7 @@ pub const ALL: &[Key] = &[
     CREATE,
     EVOLVE,
     REVIEWED,
+    klamm_connect_api::keys::REPAIR,
     BATCH,
     QUOTE,
     AIVEN_QUOTE,

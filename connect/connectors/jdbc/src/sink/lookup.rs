@@ -98,7 +98,8 @@ impl Finder<'_> {
         let key = show_key(group.key.iter().map(|(name, part)| (name, self.show(part, record))));
 
         // A column is added with the first record that has it.
-        let missing = group.missing.iter().filter(|(_, part)| !part.value(record).is_null());
+        let is_exact = self.depth == Depth::Exact;
+        let missing = group.missing.iter().filter(|(_, part)| is_exact || !part.value(record).is_null());
         let mut differing: Vec<String> = missing.map(|(name, _)| name.clone()).collect();
 
         let carried = Carried::of(&record.record);
@@ -107,7 +108,7 @@ impl Finder<'_> {
             let found = group.plan.cell(*at, self.encoder, record, &carried);
             let (cell, is_misfit) =
                 found.map_or((Parameter::Null, true), |(cell, why)| (cell, why.is_some()));
-            differing.extend((is_misfit && self.depth == Depth::Values).then(|| column.name.clone()));
+            differing.extend((is_misfit && self.depth != Depth::Keys).then(|| column.name.clone()));
             cells.push(cell);
         }
         if group.target.keys > 0 {
@@ -117,7 +118,8 @@ impl Finder<'_> {
         Ok(if is_delete {
             Lookup::Delete { key, row: None }
         } else {
-            Lookup::Upsert { key, row: None, differing }
+            let unavailable = group.plan.unavailable.iter().map(|part| part.name.clone()).collect();
+            Lookup::Upsert { key, row: None, differing, unavailable }
         })
     }
 
@@ -137,10 +139,11 @@ impl Finder<'_> {
 
         let has_column = |(name, part): &(String, &Part)| find_column(table, name, part).is_ok();
         let missing =
-            named.iter().filter(|one| self.depth == Depth::Values && !has_column(one)).map(own).collect();
+            named.iter().filter(|one| self.depth != Depth::Keys && !has_column(one)).map(own).collect();
         named.retain(has_column);
 
         let mut plan = Plan::new(self.settings, table, record, &parts, true);
+        plan.is_exact = self.depth == Depth::Exact;
         plan.bind(table, &named, state, &self.planner.intervals).map_err(|failure| failure.message)?;
 
         // Any other key has no index.
@@ -154,7 +157,7 @@ impl Finder<'_> {
         let finding = found.or_else(by_values).unwrap_or_default();
 
         let mut positions = finding.clone();
-        if self.depth == Depth::Values {
+        if self.depth != Depth::Keys {
             positions.extend((0..plan.target.columns.len()).filter(|at| !finding.contains(at)));
         }
 

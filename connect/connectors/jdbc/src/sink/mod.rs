@@ -27,6 +27,7 @@ mod task;
 #[cfg(test)]
 mod tests;
 mod transaction;
+mod writers;
 
 use crate::database::{Address, Database, Failure, PARAMETERS, TIME_ZONE, java_only, list_names};
 use crate::{
@@ -107,6 +108,10 @@ impl Plugin for Sink {
 
     fn keeps_copies(&self) -> bool {
         true
+    }
+
+    fn replaces_rows(&self, settings: &Settings) -> bool {
+        planner::replaces_rows(settings)
     }
 }
 

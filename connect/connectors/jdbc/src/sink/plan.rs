@@ -40,6 +40,8 @@ pub struct Plan {
     pub unavailable: Vec<Part>,
     /// Those parts are not written, so a row keeps their values.
     pub replaces_rows: bool,
+    /// A rounded value is a misfit also in a column whose type asks for that.
+    pub is_exact: bool,
     /// One for each column of the target.
     bindings: Vec<Binding>,
     available: Vec<Part>,
@@ -127,6 +129,7 @@ impl Plan {
             basis: None,
             unavailable,
             replaces_rows,
+            is_exact: false,
             bindings: Vec::new(),
             available,
             kept: Vec::new(),
@@ -176,7 +179,11 @@ impl Plan {
             self.bindings.push(Binding {
                 part: Part::clone(part),
                 narrow_type: fit::narrow_type(column, fit::field_type(part))
-                    .filter(|_| history.is_retyped(name) || !fit::is_declared(column, part, may_be_own))
+                    .filter(|_| {
+                        self.is_exact
+                            || history.is_retyped(name)
+                            || !fit::is_declared(column, part, may_be_own)
+                    })
                     .filter(|_| !self.allows_rounding),
                 is_retyped: history.is_retyped(name) || history.is_set_aside(name),
                 is_spelled: intervals.spells(table, column, part),

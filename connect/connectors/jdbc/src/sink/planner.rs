@@ -14,12 +14,13 @@ use super::{
     state::{TableState, is_same_key},
     statement::{Action, Target},
     table::Table,
+    writers,
 };
 use crate::{
-    database::{Address, Cause, Connection, Database, Dialect, Failure, Statement},
+    database::{Address, Cause, Connection, Database, Dialect, Failure, Statement, TableName},
     time::now_ms,
 };
-use klamm_connect_api::{Context, Remarks, SinkRecord};
+use klamm_connect_api::{Context, DriftKind, Remarks, SinkRecord, writer_name};
 use klamm_connect_core::{
     Distortion, Settings, common,
     evolution::{
@@ -42,11 +43,18 @@ pub struct Planner {
     pub histories: Histories,
     pub intervals: Intervals,
     plans: HashMap<Arc<str>, Vec<Arc<Plan>>>,
+    /// The tables with the writers that they know of.
+    announced: BTreeSet<(TableName, String)>,
     /// No record in the tables has a later timestamp.
     newest_ms: i64,
     pub replaces_rows: bool,
     /// A column has another name, type or meaning now, so the plans that were handed out are wrong.
     pub has_altered: bool,
+}
+
+pub fn replaces_rows(settings: &Settings) -> bool {
+    matches!(settings.choice(&keys::INSERT_MODE), "upsert" | "update")
+        && settings.choice(&keys::PK_MODE) != "kafka"
 }
 
 /// Debezium names the schema of a row `PREFIX.SCHEMA.TABLE.Value`.
@@ -65,8 +73,6 @@ fn is_from_table(record: &SinkRecord) -> bool {
 impl Planner {
     pub fn new(settings: Settings, address: Address, context: &Context) -> Self {
         let reviewed_ms = settings.number(&evolution::REVIEWED);
-        let replaces_rows = matches!(settings.choice(&keys::INSERT_MODE), "upsert" | "update")
-            && settings.choice(&keys::PK_MODE) != "kafka";
 
         Self {
             connector: context.connector.clone(),
@@ -75,9 +81,10 @@ impl Planner {
             histories: Histories::new(context.connector.clone(), reviewed_ms, context.remarks.clone()),
             intervals: Intervals::default(),
             plans: HashMap::new(),
+            announced: BTreeSet::new(),
             // What other tasks write is unknown.
             newest_ms: if settings.read(&common::TASKS_MAX) > 1 { i64::MAX } else { now_ms() },
-            replaces_rows,
+            replaces_rows: replaces_rows(&settings),
             has_altered: false,
             settings,
         }
@@ -298,7 +305,27 @@ impl Planner {
             plan.bind(&table, &named, &TableState::default(), &self.intervals)?;
         }
         self.check_key(table.connection, &mut plan.target).await?;
+        self.announce_writer(table.connection, &table.name, record).await?;
         Ok(plan)
+    }
+
+    async fn announce_writer(
+        &mut self,
+        connection: &mut Connection,
+        table: &TableName,
+        record: &SinkRecord,
+    ) -> Result<(), Failure> {
+        let source = stamp_text(record).and_then(|text| evolution::writer_of(text.as_bytes()));
+        let writer = writer_name(&record.origin.log.cluster, &record.origin.partition.0, source.as_deref());
+        let entry = (table.clone(), writer);
+
+        // A delete adds no row.
+        if !record.record.value.value.is_null() && !self.announced.contains(&entry) {
+            let is_copy = source.is_some() && self.replaces_rows && self.settings.flag(&keys::DELETE);
+            writers::announce(connection, &self.settings, table, &entry.1, is_copy).await?;
+            self.announced.insert(entry);
+        }
+        Ok(())
     }
 
     fn with_key_settings(&self, mut state: TableState) -> TableState {
@@ -402,8 +429,8 @@ impl Planner {
         Ok(())
     }
 
-    /// True for a record with another key than the table's that cannot be applied. Its source takes a snapshot after
-    /// a change of the key, or asks for one.
+    /// True for a record with another key than the table's that cannot be applied. A repair follows a change of
+    /// the key.
     ///
     /// A new key moves a row to another partition, so a record of the former key can arrive after a later one. An
     /// archive applies it where it can, because no snapshot has its deleted rows.
@@ -441,8 +468,14 @@ impl Planner {
         if is_skipped && !state.is_key_confirmed {
             let problem =
                 format!("{} has a new key, and late records with the former one were skipped", table.name);
-            let remedy = "Run `klamm connect resync` for the source's table.";
-            self.remarks.record_drift(&record.origin.partition.0, "former key", problem, remedy);
+            let remedy = format!("Run `klamm connect repair {}`.", self.connector);
+            self.remarks.record_drift(
+                &record.origin.partition.0,
+                Some(DriftKind::Gap),
+                "former key",
+                problem,
+                remedy,
+            );
         }
         is_skipped
     }

@@ -8,24 +8,22 @@
 //!    may have cut values without an error, so the batch then starts again. The transaction's locks keep the tables
 //!    as they are between this check and the commit.
 
+mod copies;
+
 use super::{
     carried::ALLOW_ZERO_DATES,
     cell::Encoder,
     copy::KeyedTable,
     keys, layout,
-    lookup::Finder,
     misfits::Misfits,
-    names::find_table,
     plan::stamp_text,
     planner::Planner,
     statement::Target,
-    table::Table,
     transaction::{self, Rejects, Run},
 };
 use crate::database::{Address, Cause, Connection, Database, Dialect, Failure};
 use klamm_connect_api::{
-    Context, Copies, CopyTable, Depth, Error, Lookup, Page, Rejected, Result, RowId, SinkRecord, SinkTask,
-    StoredRow, async_trait,
+    Context, Copies, Error, Rejected, Result, SinkRecord, SinkTask, Tolerance, async_trait,
 };
 use klamm_connect_core::Settings;
 use std::{
@@ -42,6 +40,8 @@ pub struct Task {
     misfits: Misfits,
     /// The open transaction has locked rows of this table.
     locked: Option<KeyedTable>,
+    /// The rows that the open transaction has left out of a repair.
+    refused: Vec<Rejected>,
     /// The notices of earlier tasks are still to be read.
     must_recall: bool,
     /// The bytes that the server accepts in a request. It closes the connection after more, which looks like an outage.
@@ -80,88 +80,16 @@ impl SinkTask for Task {
         self.settings.choice(&keys::PK_MODE) == "kafka"
     }
 
+    fn replaces_rows(&self) -> bool {
+        self.planner.replaces_rows
+    }
+
     fn deletes_rows(&self) -> bool {
         self.settings.flag(&keys::DELETE)
     }
 
     fn copies(&mut self) -> Option<&mut dyn Copies> {
         Some(self)
-    }
-}
-
-#[async_trait]
-impl Copies for Task {
-    async fn describe(&mut self, topic: &str) -> Result<Option<CopyTable>> {
-        let outcome = self.find_copy(topic).await;
-
-        Ok(self.settle(outcome)?.map(|copy| CopyTable {
-            name: copy.name.to_string(),
-            key_version: copy.key_version(),
-            applies_deletes: self.deletes_rows(),
-        }))
-    }
-
-    async fn look_up(&mut self, topic: &str, records: &[SinkRecord], depth: Depth) -> Result<Vec<Lookup>> {
-        let work = async {
-            let copy = self.require_copy(topic).await?;
-            let connection = self.database.connection().await?;
-            if self.locked.is_none() {
-                connection.begin().await?;
-            }
-
-            let mut finder = Finder {
-                settings: &self.settings,
-                planner: &mut self.planner,
-                encoder: &self.encoder,
-                copy: &copy,
-                depth,
-            };
-            let answers = finder.look_up(connection, records).await?;
-            if self.locked.is_none() {
-                connection.commit().await?;
-            }
-            Ok(answers)
-        };
-        let outcome = work.await;
-        self.settle(outcome)
-    }
-
-    async fn scan(&mut self, topic: &str, after: Option<&str>) -> Result<Page<StoredRow>> {
-        let work =
-            async { self.require_copy(topic).await?.scan(self.database.connection().await?, after).await };
-        let outcome = work.await;
-        self.settle(outcome)
-    }
-
-    async fn lock(&mut self, topic: &str, rows: &[RowId]) -> Result<Vec<RowId>> {
-        if self.locked.is_some() {
-            self.disconnect();
-        }
-
-        let work = async {
-            let copy = self.require_copy(topic).await?;
-            self.locked.insert(copy).lock(self.database.connection().await?, rows).await
-        };
-        let outcome = work.await;
-        self.settle(outcome)
-    }
-
-    async fn delete(&mut self, _topic: &str, rows: &[RowId]) -> Result<()> {
-        let copy =
-            self.locked.take().ok_or_else(|| Error::Restart("the lock on the rows was lost".to_owned()))?;
-
-        let outcome = async { copy.delete(self.database.connection().await?, rows).await }.await;
-        self.settle(outcome)
-    }
-
-    async fn clear_notices(&mut self, topic: &str) -> Result<()> {
-        let work = async {
-            let Some(copy) = self.find_copy(topic).await? else { return Ok(()) };
-            self.misfits.forget_gaps(&copy.name.name);
-            self.planner.confirm(self.database.connection().await?, topic).await
-        };
-        let outcome = work.await;
-        self.settle(outcome)
     }
 }
 
@@ -172,6 +100,7 @@ impl Task {
             planner: Planner::new(settings.clone(), address.clone(), context),
             misfits: Misfits::new(context.remarks.clone()),
             locked: None,
+            refused: Vec::new(),
             must_recall: settings.flag(&keys::EVOLVE),
             settings,
             database: Database::new(address),
@@ -186,35 +115,6 @@ impl Task {
         self.planner.forget_plans();
         self.largest_request = None;
         self.locked = None;
-    }
-
-    fn settle<T>(&mut self, outcome: Result<T, Failure>) -> Result<T> {
-        Ok(outcome.inspect_err(|_| self.disconnect())?)
-    }
-
-    async fn find_copy(&mut self, topic: &str) -> Result<Option<KeyedTable>, Failure> {
-        if !self.planner.replaces_rows {
-            return Ok(None);
-        }
-
-        self.prepare_session().await?;
-        let connection = self.database.connection().await?;
-        let (name, columns) = find_table(&self.settings, connection, topic).await?;
-
-        // Opening a history ends the transaction.
-        let histories = &mut self.planner.histories;
-        if self.locked.is_some() {
-            histories.refresh(connection, &name).await?;
-        } else if self.settings.flag(&keys::EVOLVE) {
-            histories.open(connection, &name).await?;
-        }
-
-        let state = histories.shared(&name).cloned().unwrap_or_default();
-        KeyedTable::new(&self.settings, Table::new(connection, name, columns).await?, state).await
-    }
-
-    async fn require_copy(&mut self, topic: &str) -> Result<KeyedTable, Failure> {
-        self.find_copy(topic).await?.ok_or_else(|| Failure::other(format!("{topic} has no table with a key")))
     }
 
     /// Commits before each new version of a source's table. The earlier records may fill the column of its new key.
@@ -241,15 +141,29 @@ impl Task {
     }
 
     async fn write(&mut self, records: &[SinkRecord]) -> Result<Vec<Rejected>, Failure> {
+        let (runs, rejected) = self.prepare_commit(records, Tolerance::of(&self.settings), None).await?;
+        self.database.connection().await?.commit().await?;
+
+        runs.iter().for_each(|run| self.misfits.report(run, &rejected));
+        Ok(rejected)
+    }
+
+    /// Leaves the transaction open. `opening` is its first statement.
+    async fn prepare_commit(
+        &mut self,
+        records: &[SinkRecord],
+        tolerance: Tolerance,
+        opening: Option<&str>,
+    ) -> Result<(Vec<Run>, Vec<Rejected>), Failure> {
         if self.must_recall {
             self.planner.histories.recall(self.database.connection().await?).await?;
             self.must_recall = false;
         }
 
         loop {
-            let mut rejects = Rejects::new(&self.settings, records);
+            let mut rejects = Rejects::new(tolerance, records);
             let mut runs = Vec::new();
-            let outcome = self.attempt(records, &mut runs, &mut rejects).await;
+            let outcome = self.attempt(records, opening, &mut runs, &mut rejects).await;
             if let Err(failure @ Failure { cause: Cause::Outage | Cause::Login, .. }) = outcome {
                 return Err(failure);
             }
@@ -262,10 +176,8 @@ impl Task {
                 && are_current(connection, &mut self.planner, &runs).await?
             {
                 outcome?;
-                connection.commit().await?;
                 rejects.rejected.sort_by_key(|rejected| rejected.index);
-                runs.iter().for_each(|run| self.misfits.report(run, &rejects.rejected));
-                return Ok(rejects.rejected);
+                return Ok((runs, rejects.rejected));
             }
 
             connection.roll_back().await?;
@@ -277,6 +189,7 @@ impl Task {
     async fn attempt(
         &mut self,
         records: &[SinkRecord],
+        opening: Option<&str>,
         runs: &mut Vec<Run>,
         rejects: &mut Rejects<'_>,
     ) -> Result<(), Failure> {
@@ -284,7 +197,7 @@ impl Task {
         if self.planner.has_altered {
             return Ok(());
         }
-        transaction::write(self.database.connection().await?, &self.settings, runs, rejects).await
+        transaction::write(self.database.connection().await?, &self.settings, opening, runs, rejects).await
     }
 
     async fn encode(

@@ -30,15 +30,16 @@ pub struct Run {
     pub orphans: Vec<usize>,
 }
 
-/// Leaves the transaction open.
+/// Leaves the transaction open. `opening` is its first statement.
 pub async fn write(
     connection: &mut Connection,
     settings: &Settings,
+    opening: Option<&str>,
     runs: &mut [Run],
     rejects: &mut Rejects<'_>,
 ) -> Result<(), Failure> {
     let most = usize::try_from(settings.number(&keys::BATCH)).unwrap_or(1);
-    connection.begin().await?;
+    begin(connection, opening).await?;
 
     // MySQL rolls back a failed statement by itself, and defers nothing.
     if connection.dialect == Dialect::Postgres {
@@ -55,11 +56,19 @@ pub async fn write(
 
             rejects.rejected.truncate(rejected);
             connection.roll_back().await?;
-            connection.begin().await?;
+            begin(connection, opening).await?;
         }
         connection.command(CHECK_CONSTRAINTS).await?;
     }
     write_runs(connection, runs, most, Some(rejects)).await
+}
+
+async fn begin(connection: &mut Connection, opening: Option<&str>) -> Result<(), Failure> {
+    connection.begin().await?;
+    match opening {
+        Some(sql) => connection.command(sql).await,
+        None => Ok(()),
+    }
 }
 
 /// Without `rejects`, a bad row fails the transaction.
@@ -181,8 +190,8 @@ pub struct Rejects<'a> {
 }
 
 impl<'a> Rejects<'a> {
-    pub fn new(settings: &Settings, records: &'a [SinkRecord]) -> Self {
-        Self { records, tolerance: Tolerance::of(settings), rejected: Vec::new() }
+    pub fn new(tolerance: Tolerance, records: &'a [SinkRecord]) -> Self {
+        Self { records, tolerance, rejected: Vec::new() }
     }
 
     pub fn add(&mut self, index: usize, why: String) -> Result<(), Failure> {

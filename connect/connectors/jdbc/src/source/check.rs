@@ -32,12 +32,6 @@ pub fn check(settings: &Settings) -> Vec<Problem> {
             refuse(&keys::PREFIX, "is missing. With query it is the name of the topic.");
         }
     }
-    if settings.flag(&keys::REREAD) {
-        let initial = [keys::INITIAL, keys::AIVEN_INITIAL, keys::INITIAL_ID];
-        for key in initial.iter().filter(|key| settings.get(key).is_some()) {
-            refuse(key, "cannot be combined with klamm.reread.on.alter, which publishes all rows");
-        }
-    }
     if !settings.text(&keys::PREFIX).chars().all(tables::is_legal_in_topic) {
         refuse(&keys::PREFIX, "may contain only letters, digits, '.', '_' and '-'");
     }

@@ -88,7 +88,7 @@ impl Contract {
     /// Describes the columns, and names those that a schema change has set in the rows up to `cursor`.
     pub async fn describe(
         &self,
-        settings: &Settings,
+        remarks: &klamm_connect_api::Remarks,
         connection: &mut Connection,
         scan: &Scan,
         cursor: Cursor,
@@ -100,10 +100,16 @@ impl Contract {
         };
 
         let now_ms = now_ms().unsigned_abs();
-        let rereads = settings.flag(&keys::REREAD);
         let old =
             self.known.clone().unwrap_or_else(|| KnownColumns::first(&self.writer, &scan.columns, now_ms));
-        let mut new = old.next(&scan.columns, oid, rereads && !self.is_legacy, now_ms);
+        let wary = old.next(&scan.columns, oid.clone(), !self.is_legacy, now_ms);
+        let mut new = old.next(&scan.columns, oid, false, now_ms);
+
+        // This doubt is worth a comparison, but no notice.
+        if wary.description.columns != new.description.columns {
+            let cause = format!("a schema change may have converted values of {}", scan.input);
+            remarks.suspect(&scan.input.name(), klamm_connect_api::DriftKind::Values, cause);
+        }
 
         for (index, column) in new.description.columns.iter_mut().enumerate() {
             // No row has been read.
@@ -113,9 +119,8 @@ impl Contract {
             }
         }
 
-        // Copies follow a rename with the next record, which an idle table lacks.
         let mut changes = old.description.compare(&new.description);
-        changes.retain(|(_, change)| rereads || !matches!(change, ColumnChange::Renamed { .. }));
+        changes.retain(|(_, change)| !matches!(change, ColumnChange::Renamed { .. }));
         changes.retain(|(_, change)| !self.is_legacy || *change != ColumnChange::Converted);
         Ok((new, changes.into_iter().map(|(name, _)| name).collect()))
     }

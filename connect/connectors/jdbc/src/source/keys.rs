@@ -1,7 +1,7 @@
 //! The settings of the source.
 
 use crate::database::{ATTEMPTS, CALENDAR, CREDENTIALS, DIALECT, MAPPING, PASSWORD, TIME_ZONE, URL, USER};
-pub use klamm_connect_api::keys::REREAD;
+pub use klamm_connect_api::keys::REPAIR;
 use klamm_connect_core::{Key, Type};
 
 const POSITIVE: Type = Type::Int(1, i32::MAX as i64);
@@ -190,7 +190,7 @@ pub const ALL: &[Key] = &[
     GRANULARITY,
     UNSIGNED,
     OPTIONAL,
-    REREAD,
+    REPAIR,
     TIME_ZONE,
     BACKOFF,
     ATTEMPTS,

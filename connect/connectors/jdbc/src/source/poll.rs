@@ -45,8 +45,6 @@ pub enum Polled {
     Complete,
     /// The columns have changed during the poll, which has read nothing.
     Altered,
-    /// All rows must be read again. Only a new task can reset the offset, because batches are still on their way.
-    Rewritten,
     /// The worker takes no records. The caller must disconnect to end the statement.
     Stalled,
     /// The overlap is full. If a statement is still open, the caller must disconnect.

@@ -8,8 +8,10 @@ use super::{
     table::Table,
     tables::{self, Input},
 };
-use crate::database::{Database, Failure, Keyset, TableName};
-use klamm_connect_api::{Context, Page, Remarks, Result, SourceTable, TableReader, async_trait};
+use crate::database::{Database, Failure, Keyset, Ranges, TableName};
+use klamm_connect_api::{
+    Context, Page, Remarks, Result, SourceTable, TableReader, async_trait, ranges::RangeHash,
+};
 use klamm_connect_core::{Record, Settings};
 use std::{sync::Arc, time::Duration};
 use tokio::time::Instant;
@@ -31,6 +33,14 @@ pub struct Reader {
     last_read: (Instant, Cursor),
 }
 
+/// Returns the last key of the page before. `names` are the columns of the key.
+fn read_cursor(after: Option<&str>, table: &TableName, names: &[String]) -> Result<Vec<String>, Failure> {
+    let Some(after) = after else { return Ok(Vec::new()) };
+    let cursor = serde_json::from_str::<(Vec<String>, _)>(after).ok().filter(|(former, _)| former == names);
+
+    Ok(cursor.ok_or_else(|| Failure::other(format!("the key of {table} has changed")))?.1)
+}
+
 #[async_trait]
 impl TableReader for Reader {
     async fn list(&mut self) -> Result<Vec<SourceTable>> {
@@ -46,6 +56,11 @@ impl TableReader for Reader {
 
     async fn read(&mut self, table: &str, after: Option<&str>) -> Result<Page<Record>> {
         let outcome = self.read_page(table, after).await;
+        self.settle(outcome)
+    }
+
+    async fn hash(&mut self, table: &str, after: Option<&str>) -> Result<Option<RangeHash>> {
+        let outcome = self.hash_range(table, after).await;
         self.settle(outcome)
     }
 
@@ -97,6 +112,32 @@ impl Reader {
         Ok((name, scan, cursor))
     }
 
+    async fn hash_range(&mut self, name: &str, after: Option<&str>) -> Result<Option<RangeHash>, Failure> {
+        let (table, ..) = self.open(name).await?;
+        let connection = self.database.connection().await?;
+        let key = connection.primary_key(&table).await?;
+        let columns = connection.columns(&table).await?;
+        let names = Vec::from_iter(columns.iter().map(|column| column.name.clone()));
+
+        let mut hash = None;
+        if let [name] = &key[..]
+            && let Some(ranges) = Ranges::new(connection.dialect, &table, &columns, name, &names)
+        {
+            let range = ranges.next(connection, read_cursor(after, &table, &key)?.pop()).await?;
+            hash = ranges.hash(connection, &range).await?.map(|(rows, hash)| RangeHash {
+                engine: connection.dialect.engine(),
+                key: name.clone(),
+                columns: names,
+                next: range.last.as_ref().map(|last| serde_json::json!([key, [last]]).to_string()),
+                range,
+                rows,
+                hash,
+            });
+        }
+        connection.commit().await?;
+        Ok(hash)
+    }
+
     async fn read_page(&mut self, name: &str, after: Option<&str>) -> Result<Page<Record>, Failure> {
         let (table, mut scan, _) = self.open(name).await?;
         let address = self.database.address.clone();
@@ -110,12 +151,7 @@ impl Reader {
         let keyset = Keyset::new(connection.dialect, &table, &columns, &names);
         let keyset = keyset.ok_or_else(|| Failure::other(format!("{table} has no primary key")))?;
 
-        let mut key: Vec<String> = Vec::new();
-        if let Some(after) = after {
-            let cursor =
-                serde_json::from_str::<(Vec<String>, _)>(after).ok().filter(|(former, _)| *former == names);
-            key = cursor.ok_or_else(|| Failure::other(format!("the key of {table} has changed")))?.1;
-        }
+        let mut key = read_cursor(after, &table, &names)?;
 
         // The task counts the values that it changes.
         let remarks = Remarks::default();

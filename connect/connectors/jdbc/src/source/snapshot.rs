@@ -44,24 +44,11 @@ impl Snapshots {
         let Some(id) = self.requested.take() else { return false };
 
         let is_new = self.id.as_ref() != Some(&id);
-        self.begin(&id, "it was requested");
+        self.begin(&id);
         is_new
     }
 
-    /// Only a snapshot of the whole table concerns the copies.
-    pub fn prepare_reread(&mut self) {
-        self.id =
-            self.table.obstacle.is_none().then(|| format!("{:x}", jiff::Timestamp::now().as_nanosecond()));
-    }
-
-    /// For a cursor at the beginning. An earlier task may have stored it, and died before the worker was told.
-    pub fn begin_reread(&mut self) {
-        if let Some(id) = self.id.clone() {
-            self.begin(&id, "a schema change has set values in its rows");
-        }
-    }
-
-    fn begin(&mut self, id: &str, cause: &str) {
+    fn begin(&mut self, id: &str) {
         if !self.begun.insert(id.to_owned()) {
             return;
         }
@@ -71,11 +58,10 @@ impl Snapshots {
         self.announcement = Some(SnapshotEvent::Began {
             table: self.table.clone(),
             id: id.to_owned(),
-            cause: cause.to_owned(),
+            cause: "it was requested".to_owned(),
             // Each deletion after polling needs consent, whatever this says.
             is_same_database: true,
             has_missed_deletes: false,
-            is_cascade: false,
         });
     }
 

@@ -4,7 +4,6 @@ use super::{
     columns::KnownColumns,
     contract::Contract,
     cursor::{Cursor, Mode},
-    keys,
     overlap::Overlap,
     poll::{Batches, Outlet, Poll, Polled, Progress},
     resume,
@@ -18,7 +17,7 @@ use crate::{
     database::{Address, Column, Connection, Failure},
     mapping::{JAVA, mark_of},
 };
-use klamm_connect_api::{Context, MemoryShare, Position, Result, SourceOffsets};
+use klamm_connect_api::{Context, MemoryShare, Position, Remarks, Result, SourceOffsets};
 use klamm_connect_core::Settings;
 use std::sync::Arc;
 
@@ -87,7 +86,7 @@ impl Table {
             return connection.commit().await.map(|()| Polled::Complete);
         }
 
-        let mut progress = match &self.progress {
+        let progress = match &self.progress {
             None => self.resume(settings, address, connection, columns).await?,
             Some(old) if old.columns != columns => {
                 let scan = self.scan(settings, address, &columns)?;
@@ -102,25 +101,11 @@ impl Table {
             Some(_) => return self.read(settings, address, connection, batches).await,
         };
 
-        let (known, altered) =
-            self.contract.describe(settings, connection, &progress.scan, progress.overlap.cursor).await?;
-        if altered.is_empty() || !settings.flag(&keys::REREAD) {
-            altered.iter().for_each(|column| self.unread.report_altered(&progress.scan, column));
-        } else if self.progress.is_some() {
-            return Ok(Polled::Rewritten);
-        } else {
-            // The offset is stored before the new columns, so a task that dies in between still starts over.
-            progress.overlap.rewind(Cursor::default());
-            self.snapshots.prepare_reread();
-            let beginning = self.snapshots.mark(progress.scan.offset(Cursor::default()));
-            self.offsets.put(self.outlet.partition.clone(), beginning.clone()).await?;
-            progress.offset = Some(beginning.clone());
-            self.offset = Some(beginning);
-        }
-
-        if progress.overlap.cursor == Cursor::default() {
-            self.snapshots.begin_reread();
-        }
+        let (known, altered) = self
+            .contract
+            .describe(&self.outlet.remarks, connection, &progress.scan, progress.overlap.cursor)
+            .await?;
+        altered.iter().for_each(|column| self.unread.report_altered(&progress.scan, column));
         self.adopt(settings, connection, known, progress).await?;
         self.read(settings, address, connection, batches).await
     }
@@ -139,7 +124,7 @@ impl Table {
         let columns = self.input.columns(connection).await?;
         let Progress { mut scan, overlap, .. } = self.resume(settings, address, connection, columns).await?;
         let cursor = overlap.cursor;
-        let (known, _) = self.contract.describe(settings, connection, &scan, cursor).await?;
+        let (known, _) = self.contract.describe(&Remarks::default(), connection, &scan, cursor).await?;
         self.contract.apply(settings, &known, &mut scan);
         Ok((scan, cursor))
     }

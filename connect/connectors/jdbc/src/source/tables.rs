@@ -48,6 +48,8 @@ impl Input {
             obstacle: filter.map(|key| format!("{} can leave out rows", key.name)),
             lacks_key: false,
             deletes: Deletes::Unseen,
+            is_manual: !klamm_connect_api::keys::repairs_unasked(settings, false),
+            excluded: Vec::new(),
         }
     }
 

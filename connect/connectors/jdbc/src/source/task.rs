@@ -11,7 +11,8 @@ use super::{
 };
 use crate::database::{Cause, Database};
 use klamm_connect_api::{
-    Context, Error, Position, Result, SnapshotEvent, SourceRecord, SourceTask, async_trait, panics,
+    Context, Error, Position, Result, SnapshotEvent, SourceRecord, SourceTable, SourceTask, async_trait,
+    panics,
 };
 use klamm_connect_core::Settings;
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
@@ -32,6 +33,7 @@ type Requests = BTreeMap<String, String>;
 pub struct Task {
     batches: mpsc::Receiver<Result<Batch>>,
     requests: watch::Sender<Requests>,
+    tables: Vec<SourceTable>,
     events: Vec<SnapshotEvent>,
     offset: Option<(Arc<Position>, Position)>,
     reader: JoinHandle<()>,
@@ -76,6 +78,10 @@ impl SourceTask for Task {
             .send_if_modified(|all| all.insert(table.to_owned(), id.to_owned()).as_deref() != Some(id));
     }
 
+    fn tables(&self) -> &[SourceTable] {
+        &self.tables
+    }
+
     fn take_snapshot_events(&mut self) -> Vec<SnapshotEvent> {
         std::mem::take(&mut self.events)
     }
@@ -102,6 +108,7 @@ pub async fn start(
     context.remarks.withdraw(OPEN_STATEMENT);
 
     let memory = Arc::new(context.memory.fetches.join());
+    let described = inputs.iter().map(|input| input.describe(settings, &context.connector)).collect();
     let mut tables = Vec::new();
     for input in inputs {
         tables.push(Table::open(settings, &database.address, input, context, memory.clone()).await?);
@@ -118,6 +125,7 @@ pub async fn start(
     Ok(Task {
         batches,
         requests,
+        tables: described,
         events: Vec::new(),
         offset: None,
         reader,
@@ -157,11 +165,6 @@ async fn read(
                 let failure = match polled.await {
                     Ok(Polled::Complete) => break,
                     Ok(Polled::Altered) => continue,
-                    Ok(Polled::Rewritten) => {
-                        let why = format!("it reads {} again after a schema change", table.input);
-                        database.disconnect();
-                        return drop(batches.send(Err(Error::Restart(why))).await);
-                    }
                     Ok(Polled::Held { is_open }) => {
                         if is_open {
                             database.disconnect();

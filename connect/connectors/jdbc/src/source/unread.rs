@@ -10,7 +10,7 @@ use crate::{
     database::{Address, Connection, Dialect, Failure},
     time::HOUR,
 };
-use klamm_connect_api::{Context, Remarks, SourceTable};
+use klamm_connect_api::{Context, DriftKind, Remarks, SourceTable};
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -104,12 +104,10 @@ impl UnreadRows {
         let subject = format!("the column {column} of {}", scan.input);
         self.remarks.record_drift(
             &scan.input.name(),
+            Some(DriftKind::Values),
             &subject,
             format!("a schema change may have set {subject} in rows that were already read"),
-            format!(
-                "{} With klamm.reread.on.alter=true, the source publishes such rows by itself.",
-                self.remedy
-            ),
+            &self.remedy,
         );
     }
 }

@@ -13,6 +13,7 @@ use crate::{
 };
 use klamm_connect_api::{
     Copies, CopyTable, Depth, Error, Lookup, Page, Result, RowId, SinkRecord, StoredRow, async_trait,
+    ranges::KeyRange,
 };
 use klamm_connect_columns::{Datum, Shape};
 use klamm_connect_commits::Admission;
@@ -134,7 +135,12 @@ impl TableTask {
             return Ok((Lookup::Delete { key, row: id.map(row_id) }, None));
         };
 
-        let lookup = Lookup::Upsert { key, row: id.map(row_id), differing: Vec::new() };
+        let lookup = Lookup::Upsert {
+            key,
+            row: id.map(row_id),
+            differing: Vec::new(),
+            unavailable: unchanged.clone(),
+        };
         Ok((lookup, id.map(|id| Expected { id, row, unchanged })))
     }
 
@@ -159,7 +165,7 @@ impl TableTask {
                 found => found?,
             };
             lookups.push(lookup);
-            expected.extend(row.filter(|_| depth == Depth::Values));
+            expected.extend(row.filter(|_| depth != Depth::Keys));
         }
         if expected.is_empty() {
             return Ok(lookups);
@@ -167,7 +173,7 @@ impl TableTask {
 
         let mut comparison =
             self.comparison.take().map_or_else(|| Comparison::new(&self.config.memory), |kept| kept.0);
-        let answers = comparison.compare(&mut self.writer()?.table, &expected).await?;
+        let answers = comparison.compare(&mut self.writer()?.table, &expected, depth == Depth::Exact).await?;
         self.comparison = Some((comparison, Instant::now()));
 
         let stored = lookups.iter_mut().filter_map(|lookup| match lookup {
@@ -205,7 +211,7 @@ impl Copies for TableTask {
         Ok(lookups)
     }
 
-    async fn scan(&mut self, topic: &str, after: Option<&str>) -> Result<Page<StoredRow>> {
+    async fn scan(&mut self, topic: &str, _: &KeyRange, after: Option<&str>) -> Result<Page<StoredRow>> {
         let mut scan = match (after, self.scan.take()) {
             (None, _) => {
                 // A failure leaves the index half built.
@@ -256,6 +262,25 @@ impl Copies for TableTask {
     async fn delete(&mut self, _: &str, rows: &[RowId]) -> Result<()> {
         let keys = rows.iter().map(digest_of).collect::<Result<Vec<_>>>()?;
         if keys.is_empty() { Ok(()) } else { self.commit_without(&keys).await }
+    }
+
+    async fn stage(&mut self, _: &str, records: Vec<SinkRecord>) -> Result<()> {
+        self.staged = records;
+        Ok(())
+    }
+
+    async fn finish(&mut self, is_wanted: bool) -> Result<Vec<DataError>> {
+        let records = std::mem::take(&mut self.staged);
+        if !is_wanted {
+            return Ok(Vec::new());
+        }
+
+        self.writer()?.refusals.clear();
+        for SinkRecord { record, origin } in &records {
+            self.push(record, origin.partition.1, origin.offset).await?;
+        }
+        self.commit().await?;
+        Ok(self.writer()?.refusals.drain(..).map(DataError).collect())
     }
 
     async fn clear_notices(&mut self, _: &str) -> Result<()> {

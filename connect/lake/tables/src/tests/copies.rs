@@ -83,7 +83,11 @@ async fn a_comparison_names_the_fields_that_differ() {
     ] {
         let typed = Typed { shape: Shape::Any, value: parse(row.as_bytes()).unwrap() };
         let expected = Expected { id: digest(&[key.as_bytes()]), row: typed, unchanged: Vec::new() };
-        assert_eq!(comparison.compare(&mut writer.table, &[expected]).await.unwrap(), [wanted], "{row}");
+        assert_eq!(
+            comparison.compare(&mut writer.table, &[expected], false).await.unwrap(),
+            [wanted],
+            "{row}"
+        );
     }
     assert_eq!(writer.table.evolution.remarks.read().damage, damage);
 }

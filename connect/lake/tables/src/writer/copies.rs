@@ -38,7 +38,7 @@ impl Writer {
         let Some(form) = self.table.keys.forms.of_event(key) else { return Ok(None) };
 
         // A row straight from the source can have a primary key that no event has had yet.
-        if depth == Depth::Values && self.table.keys.want_aliases(form) {
+        if depth != Depth::Keys && self.table.keys.want_aliases(form) {
             self.follow_keys().await?;
         }
         self.find_stored(&self.other_keys(change, form)?)

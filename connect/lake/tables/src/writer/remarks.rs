@@ -68,12 +68,12 @@ impl Writer {
             let (rows, form) = forms.map(|form| (keys.count_unmatched(form, state), form)).max()?;
             let cause =
                 format!("have no value for the primary key ({})", keys.forms.all[form].set().join(", "));
-            let remedy = "Run `klamm connect resync SOURCE TABLE`, unless a resync is under way. With a source on \
+            let remedy = "Run `klamm connect repair SINK`, unless a repair is under way. With a source on \
                           Java, take a new snapshot, and delete the rows whose `_kafka_key` has the former columns.";
             (rows, cause, remedy)
         } else {
             let rows = self.key_schemas.unmatched.iter().map(|form| keys.count_rows(*form, state)).sum();
-            let remedy = "With a native source, run `klamm connect resync SOURCE TABLE`. With others, if a key field \
+            let remedy = "With a native source, run `klamm connect repair SINK`. With others, if a key field \
                           was renamed, set `table.column.renames` and rebuild the table. Otherwise produce a \
                           tombstone for each key with the former schema, and then restart the task.";
             (rows, "have a key whose schema does not match that of later records".to_owned(), remedy)

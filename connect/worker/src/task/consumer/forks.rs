@@ -1,8 +1,9 @@
-//! Reports that a destination can have records that its topic has lost.
+//! Reports that a destination can have records that its topic has lost, or that a copy lacks some.
 
 use super::Consumer;
+use crate::settings::clients::Reset;
 use crate::task::positions::{describe, goes_back};
-use klamm_connect_api::{Gap, Relation, Start, TopicPartition};
+use klamm_connect_api::{DriftKind, Gap, Relation, Start, TopicPartition};
 
 impl Consumer<'_> {
     /// `is_own` says that `start` refers to the task's bookmark, and not to the group's offset.
@@ -24,10 +25,47 @@ impl Consumer<'_> {
 
         self.run.remarks().record_drift(
             topic,
+            Some(DriftKind::Gap),
             "fork",
             format!("{event}, so the destination may have changes that the topic has lost"),
             self.remedy("remove those changes, or fill a new destination from the topic"),
         );
+    }
+
+    /// A copy needs all records of its topic.
+    pub(super) fn report_missed(&self, partition: &TopicPartition, start: &Start) {
+        let (topic, index) = partition;
+        let committed = self.committed[partition].as_ref();
+        let is_new = committed.is_none() && !self.trails.contains_key(partition);
+
+        let problem = match start.gap {
+            // A task's own bookmark does not pass markers, filtered records or an earlier gap.
+            Some(Gap::Expired { from })
+                if from > 0 && committed.is_some_and(|at| at.offset >= start.at.offset) =>
+            {
+                return;
+            }
+            Some(Gap::Expired { from }) if from > 0 || !is_new => {
+                format!("records of {topic}-{index} have expired before the copy got them")
+            }
+            // The user may have chosen to start at the end.
+            None if !is_new
+                || self.own_positions.contains(partition)
+                || self.settings.reset == Reset::Latest =>
+            {
+                return;
+            }
+            Some(Gap::Expired { .. }) | None if start.at.offset > 0 => {
+                format!(
+                    "the copy has begun after the first records of {topic} had expired, so it may lack rows"
+                )
+            }
+            _ => return,
+        };
+        if self.is_copy {
+            let remedy = self.remedy("send the missing rows again");
+            self.run.remarks().record_drift(topic, Some(DriftKind::Gap), "missed records", problem, remedy);
+        }
     }
 
     /// A restore takes the group's offset back too, but that still names the former log. Only a task that has had the
@@ -49,10 +87,10 @@ impl Consumer<'_> {
         is_ahead && log.is_restored()
     }
 
-    pub(super) fn remedy(&self, otherwise: &str) -> String {
+    pub fn remedy(&self, otherwise: &str) -> String {
         format!(
-            "For the copy of a table, `klamm connect verify {}` shows the differences, and `klamm connect resync \
-             SOURCE TABLE` repairs them. Otherwise {otherwise}.",
+            "For the copy of a table, `klamm connect repair {}` compares it with its source, if that runs in this \
+             Connect cluster. Otherwise {otherwise}.",
             self.run.job.connector
         )
     }

@@ -62,6 +62,8 @@ pub struct Consumer<'a> {
     settings: ConsumerSettings,
     /// See [`klamm_connect_api::SinkTask::deletes_rows`].
     pub deletes_rows: bool,
+    /// See [`klamm_connect_api::SinkTask::replaces_rows`].
+    pub is_copy: bool,
     tombstones: tombstones::TombstoneWatches,
     subscription: Subscription,
     /// As they were at the last join, with the leaders that were last checked.
@@ -115,6 +117,7 @@ impl<'a> Consumer<'a> {
             ),
             cluster: resolved.context.cluster.clone(),
             deletes_rows: false,
+            is_copy: false,
             tombstones: BTreeMap::new(),
             subscription: Subscription::of(&resolved.settings)?,
             topics: Topics::new(),

@@ -53,6 +53,7 @@ impl Consumer<'_> {
         // The task and the group forget the fork when they store their new positions.
         for (partition, start) in &told {
             self.report_fork(partition, start, stored.contains_key(partition));
+            self.report_missed(partition, start);
         }
         let remarks = self.run.remarks();
         retry!(self.run, BROKERS, remarks.save_news())?;
@@ -93,6 +94,7 @@ impl Consumer<'_> {
         }
 
         self.announce(&partition, start);
+        self.report_missed(&partition, start);
         self.input.assign(&partition, &start.at);
         self.trail(&partition).skip_to(&start.at);
         starts.retain(|_, start| start.gap.is_some());

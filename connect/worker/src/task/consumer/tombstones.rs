@@ -9,7 +9,7 @@
 
 use super::{Consumer, LOOK_UP_MAX};
 use crate::{settings::clients::error, worker::now_ms};
-use klamm_connect_api::{Notes, Offsets, Position, Result, Starts, TopicPartition};
+use klamm_connect_api::{DriftKind, Notes, Offsets, Position, Result, Starts, TopicPartition};
 use klamm_sdk::ConfigEntry;
 use klamm_types::Str;
 use serde_json::json;
@@ -99,6 +99,7 @@ impl Consumer<'_> {
             let topic = &partition.0;
             self.run.remarks().record_drift(
                 topic,
+                Some(DriftKind::Gap),
                 "tombstones",
                 format!(
                     "the sink was behind {topic} for longer than {RETENTION}, so it may have missed tombstones and \

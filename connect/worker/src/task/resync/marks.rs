@@ -50,6 +50,13 @@ impl Mark {
         self.ends.iter().zip(0..).map(|((end, _), index)| ((topic.into(), index), *end)).collect()
     }
 
+    /// True if no partition can have lost records between the two marks.
+    pub fn has_same_leaders(&self, later: &Self) -> bool {
+        // The epochs of a new topic begin at 0.
+        let epoch = |index: usize| self.ends.get(index).map_or(0, |(_, epoch)| *epoch);
+        later.ends.iter().enumerate().all(|(index, (_, later))| *later == epoch(index))
+    }
+
     /// True if the topic has had no other records before the mark since it was taken.
     pub async fn is_intact(&self, cluster: &Cluster, topic: &str) -> Result<bool> {
         if !self.has_topic() {

@@ -1,5 +1,7 @@
-//! Resync and verify (docs/internals/resync.md). The REST API, source tasks and sink tasks meet only in [`notes`].
+//! Resync, verify and repair (docs/internals/resync.md). The REST API, source tasks and sink tasks meet only in [`notes`].
 
+mod check;
+mod drifts;
 mod engine;
 mod marks;
 mod neighbours;
@@ -8,13 +10,22 @@ mod rows;
 mod sink;
 mod site;
 mod source;
+mod upkeep;
 
 pub use engine::Consent;
-pub(super) use {sink::CopyKeeper, source::SnapshotKeeper};
+pub(super) use {
+    drifts::{review_start, store_of_sink},
+    sink::CopyKeeper,
+    source::SnapshotKeeper,
+};
 
 use super::Subscription;
-use crate::{job::Run, worker::Worker};
-use klamm_connect_api::{Direction, Origin, SourceTable};
+use crate::{
+    job::Run,
+    settings::clients::{CONSUMER, ConsumerSettings, Reset},
+    worker::Worker,
+};
+use klamm_connect_api::{Direction, Origin, SourceTable, keys};
 use klamm_connect_core::{DataError, Settings};
 use klamm_connect_transforms::Course;
 use klamm_types::Str;
@@ -42,13 +53,21 @@ pub(super) async fn store_rejections(run: &Run, skipped: &[&Origin]) -> klamm_co
     Ok(())
 }
 
+fn repairs_unasked(worker: &Worker, sink: &Settings) -> bool {
+    let reset = ConsumerSettings::of(&worker.client_settings(sink, CONSUMER)).reset;
+    keys::repairs_unasked(sink, reset == Reset::Latest)
+}
+
 /// The sink connectors of the cluster.
 pub struct Sinks(Vec<Subscriber>);
 
 struct Subscriber {
     name: String,
     subscription: Subscription,
+    settings: Settings,
     keeps_copies: bool,
+    replaces_rows: bool,
+    repairs_unasked: bool,
 }
 
 impl Sinks {
@@ -57,8 +76,15 @@ impl Sinks {
         let sinks = connectors.into_iter().filter_map(|(name, config)| {
             let plugin =
                 worker.plugins.of(&config).ok().filter(|one| one.about().direction == Direction::Sink)?;
-            let subscription = Subscription::of(&worker.settings.providers.resolve(&config).0).ok()?;
-            Some(Subscriber { name, subscription, keeps_copies: plugin.keeps_copies() })
+            let settings = worker.settings.providers.resolve(&config).0;
+            Some(Subscriber {
+                name,
+                subscription: Subscription::of(&settings).ok()?,
+                keeps_copies: plugin.keeps_copies(),
+                replaces_rows: plugin.replaces_rows(&settings),
+                repairs_unasked: repairs_unasked(worker, &settings),
+                settings,
+            })
         });
         Self(sinks.collect())
     }
@@ -70,6 +96,18 @@ impl Sinks {
 
     pub fn with_copy_of(&self, topic: &str) -> BTreeSet<String> {
         self.reading(topic).filter(|sink| sink.keeps_copies).map(|sink| sink.name.clone()).collect()
+    }
+
+    /// True if the topic has sinks, and each is a copy that repairs itself.
+    fn all_repair_themselves(&self, topic: &str) -> bool {
+        let repairs = |sink: &Subscriber| {
+            sink.replaces_rows && sink.repairs_unasked && Course::of(&sink.settings, topic).is_ok()
+        };
+        self.reading(topic).next().is_some() && self.reading(topic).all(repairs)
+    }
+
+    fn has_manual_copy(&self, topic: &str, table: &SourceTable) -> bool {
+        self.reading(topic).any(|sink| sink.replaces_rows && (table.is_manual || !sink.repairs_unasked))
     }
 
     /// True if the topic has sinks, and a resync reaches all of them.

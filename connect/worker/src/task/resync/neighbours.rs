@@ -2,11 +2,11 @@
 
 use super::notes;
 use crate::worker::Worker;
-use klamm_connect_api::Direction;
+use klamm_connect_api::{Direction, keys};
 use klamm_connect_core::{Settings, common};
 use klamm_connect_transforms::Course;
 use klamm_types::Str;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 fn text<'a>(settings: &'a Settings, name: &str) -> Option<&'a str> {
     settings.0.get(name).map(|value| value.trim())
@@ -32,6 +32,36 @@ pub fn has_other_writer(worker: &Worker, copy: &notes::Place, sink: &Settings, t
                 })
         },
     )
+}
+
+/// Returns the tables that feed each of these topics. A source that cannot list its tables has none.
+pub async fn find_feeds(worker: &Worker, topics: &[&String]) -> BTreeMap<String, BTreeSet<notes::Place>> {
+    let connectors = worker.configs.read().connectors().clone();
+    let mut feeds: BTreeMap<String, BTreeSet<_>> = BTreeMap::new();
+
+    for (name, config) in &connectors {
+        let used = worker.statuses.read().topics.get(name).cloned().unwrap_or_default();
+        let may_feed = used.is_empty() || topics.iter().any(|topic| used.contains(*topic));
+        let is_source =
+            worker.plugins.of(config).is_ok_and(|plugin| plugin.about().direction == Direction::Source);
+        if !is_source
+            || !may_feed
+            || !keys::repairs_unasked(&worker.settings.providers.resolve(config).0, false)
+        {
+            continue;
+        }
+
+        let Ok(source) = worker.resolve(name, name, config) else { continue };
+        let Ok(Some(mut reader)) = source.plugin.table_reader(&source.settings, &source.context).await else {
+            continue;
+        };
+        for table in reader.list().await.unwrap_or_default() {
+            if let Ok(Course { topic, .. }) = Course::of(&source.settings, &table.topic) {
+                feeds.entry(topic).or_default().insert(notes::Place::new(name, &table.name));
+            }
+        }
+    }
+    feeds
 }
 
 /// Returns the database, the schema and the table, as a JDBC sink's settings spell them. A lakehouse table has only

@@ -1,12 +1,16 @@
-//! The stored state of resync and verify, among the notes of the offset store.
+//! The stored state of resync, verify and repair, among the notes of the offset store.
 //!
 //! The store has no conditional write, so each kind of note has one writer: the REST API, the source's task, or the
 //! sink's task with partition 0. An answer has the id of its question. Any task may write a rejection or a writer,
-//! because all would write the same.
+//! because all would write the same, and a drift, because the repair for the last one serves all.
 
-use super::{Consent, marks::Mark};
+use super::{
+    Consent,
+    engine::{Cause, Cost},
+    marks::Mark,
+};
 use crate::worker::Worker;
-use klamm_connect_api::{Notes, Origin, Position, Result, SourceTable};
+use klamm_connect_api::{DriftKind, Notes, Origin, Position, Result, SourceTable};
 use klamm_connect_client::{CopyResync, Verification};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -24,6 +28,7 @@ pub const REFRESH_INTERVAL: Duration = Duration::from_millis(500);
 const VERIFICATIONS_MAX: usize = 4;
 
 /// The subject of a note. `sink` is empty for a table of the source itself, and `table` too for the whole source.
+/// Without `source`, `table` is a topic of the sink.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Place {
     pub source: String,
@@ -46,7 +51,7 @@ impl Place {
     }
 }
 
-/// A user's request for a snapshot or a comparison.
+/// A user's request for a snapshot, a comparison or a repair.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Request {
     pub id: String,
@@ -54,6 +59,9 @@ pub struct Request {
     /// After the source's transformations.
     pub topic: String,
     pub rate: Option<u32>,
+    /// Only for a repair.
+    #[serde(default)]
+    pub consent: Option<Consent>,
 }
 
 /// The last snapshot of a table.
@@ -69,8 +77,6 @@ pub struct Snapshot {
     /// The id of the last snapshot that may have come from another database than the records before it.
     pub database: Option<String>,
     pub has_missed_deletes: bool,
-    /// Only cascades have removed rows since the copies were last repaired.
-    pub may_be_empty: bool,
     pub from: Mark,
     pub to: Option<Mark>,
     /// The sinks that existed at its end.
@@ -90,7 +96,7 @@ impl Snapshot {
     }
 }
 
-/// The state of a copy after a snapshot.
+/// The state of a copy after its last snapshot, and after its last repair.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Repair {
     pub id: String,
@@ -100,6 +106,40 @@ pub struct Repair {
     pub has_kept_rows: bool,
     /// The [`Snapshot::database`] whose rows the copy is known to have.
     pub database: Option<String>,
+    #[serde(default)]
+    pub upkeep: Upkeep,
+}
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Upkeep {
+    pub topic: String,
+    /// The ids of the causes that need no further repair.
+    pub served: BTreeSet<String>,
+    /// It differs from a database that may have been rewound, so it changes only by a command.
+    pub is_rewound: bool,
+    /// By partition. The records before these offsets would undo a repair.
+    pub passed: Vec<i64>,
+    pub report: Option<Verification>,
+    /// The id of the first report in a row that has left differences.
+    pub waiting_since: Option<String>,
+    pub cost: Cost,
+}
+
+impl Upkeep {
+    /// Returns the report if it has left more differences than a user has accepted.
+    pub fn waiting(&self, accepted: Option<&AcceptedRows>) -> Option<&Verification> {
+        let since = self.waiting_since.as_ref()?;
+        let rows = accepted.filter(|accepted| accepted.since == *since).map_or(0, |accepted| accepted.rows);
+        self.report.as_ref().filter(|report| report.left() > rows)
+    }
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct AcceptedRows {
+    /// See [`Upkeep::waiting_since`].
+    pub since: String,
+    pub rows: u64,
 }
 
 #[derive(Clone, Serialize, Deserialize)]
@@ -110,7 +150,7 @@ pub enum Note {
         id: String,
         consent: Consent,
     },
-    Repair(Repair),
+    Repair(Box<Repair>),
     Verification(Verification),
     /// The values that have acted, with the latest at the end.
     Annotations(Vec<String>),
@@ -118,6 +158,13 @@ pub enum Note {
     Rejection(String),
     /// The source has sent records as the [writer](SourceTable::writer) that stands in the place of the table.
     Writer,
+    Drift(Cause),
+    /// A repair asks the source's task to review its table, and that answers with the same id.
+    Question(String),
+    Answer(String),
+    /// A connector's last ones, each with its number and the text of its notices.
+    Acceptances(Vec<(u64, String)>),
+    AcceptedRows(AcceptedRows),
 }
 
 impl Note {
@@ -131,6 +178,19 @@ impl Note {
             Self::Annotations(_) => "annotations",
             Self::Rejection(_) => "rejection",
             Self::Writer => "writer",
+            Self::Drift(cause) => match cause.kind {
+                DriftKind::Values => "drift of values",
+                DriftKind::Removal => "drift by removal",
+                DriftKind::Cascade => "drift by cascade",
+                DriftKind::Gap => "drift by gap",
+                DriftKind::HiddenRemoval => "drift by hidden removal",
+                DriftKind::OtherDatabase => "drift by other database",
+                DriftKind::Archive => "drift of archive",
+            },
+            Self::Question(_) => "question",
+            Self::Answer(_) => "answer",
+            Self::Acceptances(_) => "acceptances",
+            Self::AcceptedRows(_) => "accepted rows",
         }
     }
 }
@@ -147,6 +207,14 @@ pub struct Board {
     pub annotations: BTreeMap<String, Vec<String>>,
     pub rejections: BTreeMap<Place, String>,
     pub writers: BTreeSet<Place>,
+    /// By topic.
+    drifts: BTreeMap<String, Vec<(Place, Cause)>>,
+    /// The sinks that have served each of them.
+    served: BTreeMap<String, BTreeSet<String>>,
+    pub questions: BTreeMap<Place, String>,
+    pub answers: BTreeMap<Place, String>,
+    pub acceptances: BTreeMap<String, Vec<(u64, String)>>,
+    pub accepted_rows: BTreeMap<Place, AcceptedRows>,
 }
 
 impl Board {
@@ -155,12 +223,74 @@ impl Board {
             Note::Request(request) => drop(self.requests.insert(place, request)),
             Note::Snapshot(snapshot) => drop(self.snapshots.insert(place, *snapshot)),
             Note::Consent { id, consent } => drop(self.consents.insert(place, (id, consent))),
-            Note::Repair(repair) => drop(self.repairs.insert(place, repair)),
+            Note::Repair(repair) => {
+                for id in &repair.upkeep.served {
+                    self.served.entry(id.clone()).or_default().insert(place.sink.clone());
+                }
+                self.repairs.insert(place, *repair);
+            }
             Note::Verification(report) => drop(self.verifications.insert(place, report)),
             Note::Annotations(values) => drop(self.annotations.insert(place.source, values)),
             Note::Rejection(id) => drop(self.rejections.insert(place, id)),
             Note::Writer => _ = self.writers.insert(place),
+            Note::Drift(cause) => self.drifts.entry(cause.topic.clone()).or_default().push((place, cause)),
+            Note::Question(id) => drop(self.questions.insert(place, id)),
+            Note::Answer(id) => drop(self.answers.insert(place, id)),
+            Note::Acceptances(all) => drop(self.acceptances.insert(place.source, all)),
+            Note::AcceptedRows(rows) => drop(self.accepted_rows.insert(place, rows)),
         }
+    }
+
+    /// Those of the topic's sources and of its sinks.
+    pub fn drifts(&self, topic: &str) -> &[(Place, Cause)] {
+        self.drifts.get(topic).map_or(&[], Vec::as_slice)
+    }
+
+    /// The drifts of a copy's table and of its sink.
+    pub fn causes<'a>(&'a self, copy: &'a Place, topic: &str) -> impl Iterator<Item = &'a Cause> {
+        let is_own = |place: &Place| match place.source.as_str() {
+            "" => place.sink == copy.sink,
+            source => source == copy.source && place.table == copy.table,
+        };
+        self.drifts(topic).iter().filter(move |(place, _)| is_own(place)).map(|(_, cause)| cause)
+    }
+
+    /// Those that no repair has served.
+    pub fn open_causes<'a>(&'a self, copy: &'a Place, topic: &str) -> impl Iterator<Item = &'a Cause> {
+        let last = self.repairs.get(copy);
+        self.causes(copy, topic)
+            .filter(move |cause| last.is_none_or(|last| !last.upkeep.served.contains(&cause.id)))
+    }
+
+    /// The copies that a sink has made of a topic, as far as they have had a repair.
+    pub fn upkeeps<'a>(
+        &'a self,
+        sink: &'a str,
+        topic: &'a str,
+    ) -> impl Iterator<Item = (&'a Place, &'a Upkeep)> {
+        let all = self.repairs.iter().map(|(copy, repair)| (copy, &repair.upkeep));
+        all.filter(move |(copy, upkeep)| upkeep.topic == topic && copy.sink == sink)
+    }
+
+    /// The places of the drifts that wait for a repair by this sink.
+    pub fn unserved<'a>(&'a self, sink: &'a str, topic: &str) -> impl Iterator<Item = &'a Place> {
+        let is_open = move |(place, cause): &&(Place, Cause)| {
+            (place.sink.is_empty() || place.sink == sink)
+                && cause.kind != DriftKind::Archive
+                && self.served.get(&cause.id).is_none_or(|sinks| !sinks.contains(sink))
+        };
+        self.drifts(topic).iter().filter(is_open).map(|(place, _)| place)
+    }
+
+    /// True if one of them is the sink's own.
+    pub fn has_open_gap(&self, sink: &str, topic: &str) -> bool {
+        self.unserved(sink, topic).any(|place| place.source.is_empty())
+    }
+
+    /// True if an earlier note of an archive still makes each copy doubt.
+    pub fn knows_archive(&self, place: &Place, topic: &str) -> bool {
+        let mut own = self.drifts(topic).iter().filter(|(other, _)| other == place);
+        own.any(|(_, cause)| cause.kind == DriftKind::Archive && !self.served.contains_key(&cause.id))
     }
 
     /// The tables of a source that have had a resync.
@@ -246,13 +376,28 @@ pub async fn write(worker: &Worker, notes: &[(Place, Note)]) -> Result<()> {
     catch_up(worker).await
 }
 
+pub fn new_id(worker: &Worker) -> String {
+    let mut random = [0; 8];
+    worker.entropy.fill(&mut random);
+    format!("{:016x}", u64::from_be_bytes(random))
+}
+
 /// Withdraws what users have asked of a deleted connector. The facts stay, as its offsets and its copies do.
 pub async fn forget(worker: &Worker, connector: &str) -> Result<()> {
     catch_up(worker).await?;
 
     let mut removals = Vec::new();
     for (place, note) in parse_all(worker) {
-        let is_asked = matches!(note, Note::Request(_) | Note::Consent { .. } | Note::Verification(_));
+        let is_asked = matches!(
+            note,
+            Note::Request(_)
+                | Note::Consent { .. }
+                | Note::Verification(_)
+                | Note::Question(_)
+                | Note::Answer(_)
+                | Note::Acceptances(_)
+                | Note::AcceptedRows(_)
+        );
         if is_asked && (place.source == connector || place.sink == connector) {
             removals.push((place.key(note.kind()), None));
         }

@@ -1,16 +1,16 @@
-//! Runs the resyncs and comparisons of a sink task beside its loop, from one join of the group to the next.
+//! Runs the resyncs, comparisons and repairs of a sink task beside its loop, from one join of the group to the next.
 //!
 //! The task with partition 0 of a topic does the work, one table at a time. All tasks commit each second meanwhile,
 //! because the group's offsets tell what the copy has. An error ends only that work, unless the task has lost its
 //! state.
 
 use super::{
-    course_of,
-    engine::{self, Consent, Doubt, Proof, Scope},
+    engine::{self, Consent, Doubt, Proof, Scope, Standing},
     neighbours,
     notes::{self, Board, Note, Place, REFRESH_INTERVAL, Repair, Request, Snapshot},
-    rows::TableRows,
+    repairs_unasked,
     site::{self, Target, TaskSite, copies},
+    upkeep::Upkeeper,
 };
 use crate::{
     job::Run,
@@ -18,8 +18,10 @@ use crate::{
     task::{Subscription, sink::SharedTask},
     worker::Resolved,
 };
-use klamm_connect_api::{CopyTable, Deletes, Error, Offsets, Result, SourceTable, TopicPartition};
-use klamm_connect_client::{CopyResync, CopyState, Verification, VerifyState};
+use klamm_connect_api::{
+    CopyTable, Deletes, DriftKind, Error, Offsets, Result, SourceTable, TopicPartition, writer_name,
+};
+use klamm_connect_client::{CopyResync, CopyState, VerifyState};
 use klamm_connect_core::DataError;
 use klamm_connect_transforms::Course;
 use klamm_types::Str;
@@ -40,17 +42,21 @@ const QUIET_ATTEMPTS: u32 = 3;
 const ROUNDS_PER_LOG_CHECK: u64 = 30;
 
 pub struct CopyKeeper<'a> {
-    run: &'a Run,
-    resolved: &'a Resolved,
-    task: &'a SharedTask,
+    pub(super) run: &'a Run,
+    pub(super) resolved: &'a Resolved,
+    pub(super) task: &'a SharedTask,
+    /// It is a copy that repairs itself.
+    pub(super) is_automatic: bool,
     /// The assigned topics, each with true if this task has its partition 0.
-    topics: BTreeMap<String, bool>,
+    pub(super) topics: BTreeMap<String, bool>,
     has_work: AtomicBool,
     /// The position of the task, while there is work.
-    consumed: parking_lot::Mutex<Offsets>,
+    pub(super) consumed: parking_lot::Mutex<Offsets>,
     rounds: AtomicU64,
     /// The names of the tables that the sink's topics were found to feed.
     tables: parking_lot::Mutex<BTreeMap<Str, String>>,
+    /// The subjects of its notices about repairs.
+    pub(super) shown: parking_lot::Mutex<BTreeSet<String>>,
 }
 
 fn is_due(board: &Board, copy: &Place, snapshot: &Snapshot) -> bool {
@@ -67,6 +73,7 @@ impl<'a> CopyKeeper<'a> {
         resolved: &'a Resolved,
         task: &'a SharedTask,
         partitions: &[TopicPartition],
+        is_copy: bool,
     ) -> Self {
         let mut topics = BTreeMap::new();
         for (topic, index) in partitions {
@@ -76,11 +83,13 @@ impl<'a> CopyKeeper<'a> {
             run,
             resolved,
             task,
+            is_automatic: is_copy && repairs_unasked(&run.worker, &resolved.settings),
             topics,
             has_work: AtomicBool::new(false),
             consumed: Default::default(),
             rounds: AtomicU64::new(0),
             tables: Default::default(),
+            shown: Default::default(),
         }
     }
 
@@ -116,6 +125,7 @@ impl<'a> CopyKeeper<'a> {
 
     /// Follows the notes while the work, which may be another task's, goes on.
     async fn watch(&self) -> Error {
+        let sink = &self.run.job.connector;
         let mut known: Option<BTreeSet<(String, String)>> = None;
         loop {
             let board = notes::read(&self.run.worker);
@@ -130,11 +140,21 @@ impl<'a> CopyKeeper<'a> {
                 }
                 self.show(&copy, snapshot, report);
             }
-            for (copy, request) in self.requests(&board) {
-                let report = board.verification(copy);
-                has_work |= report.is_none();
-                if report.is_some_and(|report| report.state == VerifyState::Equal) {
-                    clean.insert((request.topic.clone(), request.id.clone()));
+            for (copy, _) in self.requests(&board) {
+                has_work |= board.verification(copy).is_none();
+            }
+            for topic in self.topics.keys() {
+                has_work |= self.is_automatic && board.unserved(sink, topic).next().is_some();
+            }
+            for (copy, Repair { upkeep, .. }) in board.repairs.iter().filter(|(copy, _)| copy.sink == *sink) {
+                let Some(is_first) = self.topics.get(&upkeep.topic) else { continue };
+                let is_skipped =
+                    upkeep.report.as_ref().is_some_and(|last| last.state == VerifyState::Skipped);
+                if !is_skipped && !upkeep.is_rewound && !board.has_open_gap(sink, &upkeep.topic) {
+                    clean.insert((upkeep.topic.clone(), upkeep.cost.ended_ms.to_string()));
+                }
+                if *is_first {
+                    self.show_waiting(&board, copy, upkeep);
                 }
             }
             self.has_work.store(has_work, Relaxed);
@@ -183,10 +203,11 @@ impl<'a> CopyKeeper<'a> {
 
     async fn work(&self) -> Error {
         let mut attempts = BTreeMap::new();
+        let mut upkeeper = Upkeeper::new(self);
         loop {
             sleep(REFRESH_INTERVAL).await;
             self.rounds.fetch_add(1, Relaxed);
-            match self.work_once(&mut attempts).await {
+            match self.work_once(&mut attempts, &mut upkeeper).await {
                 Err(error @ (Error::Restart(_) | Error::Unexpected(_))) => return error,
                 // The notes cannot be stored. The task's own calls show an outage of the brokers.
                 Err(error) => {
@@ -198,7 +219,11 @@ impl<'a> CopyKeeper<'a> {
         }
     }
 
-    async fn work_once(&self, attempts: &mut BTreeMap<Place, u32>) -> Result<()> {
+    async fn work_once(
+        &self,
+        attempts: &mut BTreeMap<Place, u32>,
+        upkeeper: &mut Upkeeper<'_>,
+    ) -> Result<()> {
         let board = notes::read(&self.run.worker);
         let mut in_repair = BTreeSet::new();
 
@@ -213,10 +238,10 @@ impl<'a> CopyKeeper<'a> {
         for (copy, request) in self.requests(&board) {
             if self.topics[&request.topic] && board.verification(copy).is_none() && !in_repair.contains(copy)
             {
-                return self.verify(&board, copy, request).await;
+                return self.answer(copy, request).await;
             }
         }
-        Ok(())
+        upkeeper.work_once(&in_repair).await
     }
 
     async fn resync(
@@ -238,10 +263,11 @@ impl<'a> CopyKeeper<'a> {
         if is_declined {
             repair.report.state = CopyState::Kept;
             repair.has_kept_rows = true;
-            return self.store(copy, Note::Repair(repair)).await;
+            repair.upkeep.waiting_since = None;
+            return self.store(copy, Note::Repair(repair.into())).await;
         }
 
-        let outcome = self.repair(copy, snapshot, &mut repair, &is_wanted).await;
+        let outcome = self.sweep(copy, snapshot, &mut repair, &is_wanted).await;
         if outcome == Ok(false) {
             return Ok(());
         }
@@ -260,7 +286,7 @@ impl<'a> CopyKeeper<'a> {
 
         if (!is_interrupted || *attempts >= QUIET_ATTEMPTS) && is_wanted(&notes::read(&self.run.worker)) {
             tracing::info!(table = copy.table, "resync: {}", repair.report);
-            self.store(copy, Note::Repair(repair)).await?;
+            self.store(copy, Note::Repair(repair.into())).await?;
         }
         match outcome {
             Err(error @ (Error::Restart(_) | Error::Unexpected(_))) => return Err(error),
@@ -271,7 +297,7 @@ impl<'a> CopyKeeper<'a> {
     }
 
     /// Returns false while the sink has not committed the whole snapshot.
-    async fn repair(
+    async fn sweep(
         &self,
         copy: &Place,
         snapshot: &Snapshot,
@@ -284,8 +310,7 @@ impl<'a> CopyKeeper<'a> {
             return Err(DataError("the topic is newer than the snapshot".to_owned()).into());
         }
 
-        let proof =
-            Proof { from: from.offsets(topic), to: to.offsets(topic), may_be_empty: snapshot.may_be_empty };
+        let proof = Proof { from: from.offsets(topic), to: to.offsets(topic) };
         let is_behind = engine::lag(&site::committed(self.run, self.resolved).await?, &proof.to) > 0;
         if (!is_behind || self.rounds.load(Relaxed).is_multiple_of(ROUNDS_PER_LOG_CHECK))
             && !(from.is_intact(cluster, topic).await? && to.is_intact(cluster, topic).await?)
@@ -293,23 +318,29 @@ impl<'a> CopyKeeper<'a> {
             return Err(Error::Fatal(format!("the topic {topic} was restored, cut or created again")));
         }
         if is_behind {
-            return self.flush(topic, &proof.to).await.map(|()| false);
+            if engine::lag(&self.consumed.lock(), &proof.to) == 0 && !self.task.lock().await.writes_through()
+            {
+                site::flush(self.task, &self.describe(topic).await?.0.topic).await?;
+            }
+            return Ok(false);
         }
         if notes::read(&self.run.worker).report(copy, &snapshot.id).is_none() {
             repair.report =
                 CopyResync { sink: copy.sink.clone(), state: CopyState::Running, ..Default::default() };
-            self.store(copy, Note::Repair(repair.clone())).await?;
+            self.store(copy, Note::Repair(repair.clone().into())).await?;
         }
 
-        let (target, scope) = self.survey(copy, &snapshot.table, topic, snapshot.drops_deletes).await?;
+        let causes = Vec::from_iter(notes::read(&self.run.worker).causes(copy, topic).cloned());
+        let (target, mut scope) = self.survey(copy, &snapshot.table, topic, snapshot.drops_deletes).await?;
+        scope.doubts.extend((!from.has_same_leaders(to)).then_some(Doubt::LeaderChanged));
         notes::catch_up(&self.run.worker).await?;
         if notes::read(&self.run.worker).rejections.get(copy) == Some(&snapshot.id) {
             return Err(Error::Fatal("errors.tolerance has skipped a row of the snapshot".to_owned()));
         }
 
-        let mut site = TaskSite::new(self.run, self.resolved, self.task, target, is_wanted)?;
+        let mut site = TaskSite::new(self.run, self.resolved, self.task, &self.consumed, target, is_wanted)?;
         let (report, doubts) =
-            engine::repair(&mut site, &scope, &proof, repair.consent).await.map_err(not_skipped)?;
+            engine::sweep_stale_rows(&mut site, &scope, &proof, repair.consent).await.map_err(not_skipped)?;
 
         if report.state == CopyState::Done {
             repair.database.clone_from(&snapshot.database);
@@ -318,88 +349,20 @@ impl<'a> CopyKeeper<'a> {
         repair.has_kept_rows = is_declined || doubts.iter().any(Doubt::is_grave);
         repair.report = CopyResync { sink: copy.sink.clone(), ..report };
 
+        // The resync has taken these doubts over. Other causes may be later than its snapshot.
+        let doubts = causes.into_iter().filter(|cause| match cause.kind {
+            DriftKind::Archive => !scope.is_archive(),
+            kind => matches!(kind, DriftKind::HiddenRemoval | DriftKind::OtherDatabase),
+        });
+        repair.upkeep.served.extend(doubts.map(|cause| cause.id));
+        (repair.upkeep.is_rewound, repair.upkeep.waiting_since) = (false, None);
+
         // All live rows are right now. Rows that wait have their own notice.
         self.clear_notices(topic).await.map(|()| true)
     }
 
-    /// A task that buffers records stores them before a lock. Its own interval could outlast each snapshot.
-    async fn flush(&self, topic: &str, to: &Offsets) -> Result<()> {
-        let is_reading = engine::lag(&self.consumed.lock(), to) > 0;
-        if is_reading || self.task.lock().await.writes_through() {
-            return Ok(());
-        }
-
-        let routed = self.describe(topic).await?.0.topic;
-        let mut task = self.task.lock().await;
-        copies(&mut task)?.lock(&routed, &[]).await?;
-        copies(&mut task)?.delete(&routed, &[]).await
-    }
-
-    async fn verify(&self, board: &Board, copy: &Place, request: &Request) -> Result<()> {
-        let Ok(_turn) = self.run.worker.resyncs.verifications.try_acquire() else { return Ok(()) };
-
-        let outcome = self.compare(copy, request).await;
-        let report = outcome.clone().unwrap_or_else(|error| Verification {
-            state: if matches!(error, Error::Data(_)) { VerifyState::Skipped } else { VerifyState::Failed },
-            reasons: vec![self.run.ledger.lock().shown(&error.to_string())],
-            ..Verification::default()
-        });
-
-        // The user has repaired the copy in another way.
-        if let (VerifyState::Equal, Some(last)) = (report.state, board.repairs.get(copy))
-            && report.extra == 0
-            && last.report.state != CopyState::Done
-        {
-            let repair = Repair {
-                report: CopyResync {
-                    sink: copy.sink.clone(),
-                    state: CopyState::Done,
-                    ..CopyResync::default()
-                },
-                has_kept_rows: false,
-                database: board
-                    .snapshots
-                    .get(&copy.in_sink(""))
-                    .and_then(|snapshot| snapshot.database.clone()),
-                ..last.clone()
-            };
-            self.store(copy, Note::Repair(repair)).await?;
-        }
-        self.store(copy, Note::Verification(Verification { id: request.id.clone(), ..report })).await?;
-
-        match outcome {
-            Err(error @ (Error::Restart(_) | Error::Unexpected(_))) => Err(error),
-            _ => Ok(()),
-        }
-    }
-
-    async fn compare(&self, copy: &Place, request: &Request) -> Result<Verification> {
-        let config = self.run.worker.configs.read().connectors().get(&copy.source).cloned();
-        let config = config.ok_or_else(|| Error::Fatal("the source was deleted".to_owned()))?;
-        let source = self.run.worker.resolve(&copy.source, &copy.source, &config)?;
-        self.run.ledger.lock().hide_secrets_of(&source.settings);
-
-        let course = course_of(&source.settings, &request.table)?;
-        if request.table.lacks_key {
-            return Err(klamm_connect_core::DataError("it has no key".to_owned()).into());
-        }
-        let ignored =
-            [course.metadata, Course::of(&self.resolved.settings, &request.topic)?.metadata].concat();
-        let (target, scope) = self.survey(copy, &request.table, &request.topic, course.drops_deletes).await?;
-
-        let is_wanted = |board: &Board| board.requests.get(copy).is_some_and(|last| last.id == request.id);
-        let mut site = TaskSite::new(self.run, self.resolved, self.task, target, &is_wanted)?;
-        let mut rows = TableRows::open(self.run, &source, self.resolved, request).await?;
-        let report = engine::verify(&mut site, &mut rows, &scope, &ignored).await.map_err(not_skipped)?;
-
-        if report.state == VerifyState::Equal {
-            self.clear_notices(&request.topic).await?;
-        }
-        Ok(report)
-    }
-
     /// Fails with [`Error::Data`] if the sink has no copy of the topic.
-    async fn describe(&self, topic: &str) -> Result<(Course, CopyTable)> {
+    pub(super) async fn describe(&self, topic: &str) -> Result<(Course, CopyTable)> {
         let course = Course::of(&self.resolved.settings, topic)?;
         let table =
             copies(&mut *self.task.lock().await)?.describe(&course.topic).await.map_err(not_skipped)?;
@@ -407,7 +370,7 @@ impl<'a> CopyKeeper<'a> {
         Ok((course, table.ok_or_else(|| DataError("it has no table with one row for each key".to_owned()))?))
     }
 
-    async fn survey(
+    pub(super) async fn survey(
         &self,
         copy: &Place,
         source: &SourceTable,
@@ -438,6 +401,10 @@ impl<'a> CopyKeeper<'a> {
 
         let board = notes::read(&self.run.worker);
         let last = board.repairs.get(copy).cloned().unwrap_or_default();
+        let is_archive = doubts.iter().any(|doubt| matches!(doubt, Doubt::Archive(_)));
+        doubts.extend(Standing::of(board.open_causes(copy, topic), is_archive).doubts);
+        doubts
+            .extend((last.upkeep.is_rewound && !doubts.contains(&Doubt::Rewound)).then_some(Doubt::Rewound));
         if board.snapshots.get(&copy.in_sink("")).is_some_and(|snapshot| snapshot.database != last.database) {
             doubts.push(Doubt::OtherDatabase);
         } else if last.has_kept_rows && !doubts.iter().any(Doubt::is_grave) {
@@ -447,14 +414,25 @@ impl<'a> CopyKeeper<'a> {
         let rows_max = self.run.worker.memory.work_bytes() / WORK_BYTES_PER_ROW;
         let writer = source.writer.clone();
         let former_writers = neighbours::former_writers(worker);
+        let metadata = self.resolved.context.cluster.metadata(Some(&topics[..1])).await.map_err(error)?;
+        let partitions = metadata.topics.first().map_or(1, |topic| topic.partitions.len());
+        let cluster = metadata.cluster_id.unwrap_or_default().to_string();
+
+        let name = writer_name(&cluster, topic, writer.as_deref());
+        let is_sole_writer =
+            copies(&mut *self.task.lock().await)?.has_sole_writer(&course.topic, &name, false).await?;
         let scope = Scope {
+            is_sole_writer,
             topic: topic.into(),
             writer: writer.clone(),
             former_writers: former_writers.clone(),
             doubts,
             rows_max,
         };
-        Ok((Target { topics, routed: course.topic, table, writer, former_writers }, scope))
+        Ok((
+            Target { topics, cluster, partitions, routed: course.topic, table, writer, former_writers },
+            scope,
+        ))
     }
 
     /// Returns `topic`, and the other topics that the sink writes to the same table.
@@ -481,7 +459,7 @@ impl<'a> CopyKeeper<'a> {
         Ok(feeders)
     }
 
-    async fn clear_notices(&self, topic: &str) -> Result<()> {
+    pub(super) async fn clear_notices(&self, topic: &str) -> Result<()> {
         let routed = Course::of(&self.resolved.settings, topic)?.topic;
         copies(&mut *self.task.lock().await)?.clear_notices(&routed).await?;
 
@@ -490,13 +468,13 @@ impl<'a> CopyKeeper<'a> {
         self.resolved.context.remarks.save_news().await
     }
 
-    async fn store(&self, copy: &Place, note: Note) -> Result<()> {
+    pub(super) async fn store(&self, copy: &Place, note: Note) -> Result<()> {
         notes::write(&self.run.worker, &[(copy.clone(), note)]).await
     }
 }
 
 /// Only a sink without a copy is skipped.
-fn not_skipped(error: Error) -> Error {
+pub(super) fn not_skipped(error: Error) -> Error {
     if let Error::Data(cause) = error { Error::Fatal(cause.0) } else { error }
 }
 
@@ -506,5 +484,6 @@ impl Drop for CopyKeeper<'_> {
         for (copy, _) in self.snapshots(&notes::read(&self.run.worker)) {
             self.resolved.context.remarks.withdraw(&subject(&copy));
         }
+        self.shown.lock().iter().for_each(|subject| self.resolved.context.remarks.withdraw(subject));
     }
 }

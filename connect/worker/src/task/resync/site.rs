@@ -1,7 +1,7 @@
 //! Gives the engines the topics and the copy of a running sink task.
 
 use super::{
-    engine::{Author, BATCH_ROWS, Batch, PATIENCE, Site, Spans},
+    engine::{Author, BATCH_ROWS, Batch, PATIENCE, Site, Spans, lag},
     notes::{self, Board},
 };
 use crate::{
@@ -18,8 +18,12 @@ use crate::{
 use klamm_connect_api::{
     Copies, CopyTable, Depth, Error, Lookup, MemoryShare, Offsets, Origin, Page, Result, RowId, SinkRecord,
     SinkTask, StoredRow, async_trait,
+    ranges::{KeyRange, RangeHash},
 };
-use klamm_connect_core::evolution::{COLUMNS_HEADER, writer_of};
+use klamm_connect_core::{
+    DataError,
+    evolution::{COLUMNS_HEADER, writer_of},
+};
 use klamm_records::Record;
 use klamm_sdk::{Cluster, Fetched, Reader, ReaderSettings};
 use klamm_types::{Offset, PartitionIndex, Str};
@@ -56,6 +60,9 @@ pub(super) use patiently;
 pub struct Target {
     /// The source's topic, and then the other topics of the sink that feed the table.
     pub topics: Vec<Str>,
+    pub cluster: String,
+    /// Of the first.
+    pub partitions: usize,
     /// The first of them after the sink's transformations.
     pub routed: String,
     pub table: CopyTable,
@@ -67,16 +74,20 @@ pub struct TaskSite<'a> {
     run: &'a Run,
     resolved: &'a Resolved,
     task: &'a SharedTask,
+    /// Its position.
+    consumed: &'a parking_lot::Mutex<Offsets>,
     target: Target,
     /// It turns false when the work is replaced or withdrawn.
     is_wanted: &'a (dyn Fn(&Board) -> bool + Sync),
 
-    /// The task, while it has locked rows.
+    /// The task, while it has locked or staged rows.
     locked: Option<MutexGuard<'a, Box<dyn SinkTask>>>,
     /// It reports nothing, because the task has counted these records already.
     pipeline: Pipeline,
     reader: Reader,
     rest: Option<Records>,
+    /// The last offsets for which the task has committed early.
+    flushed: Option<Offsets>,
     memory: MemoryShare,
 }
 
@@ -84,7 +95,7 @@ pub fn copies(task: &mut Box<dyn SinkTask>) -> Result<&mut dyn Copies> {
     task.copies().ok_or_else(|| Error::Retriable("the sink's table is not open".to_owned()))
 }
 
-pub fn pipeline_of(run: &Run, Resolved { plugin, settings, .. }: &Resolved) -> Result<Pipeline> {
+fn pipeline_of(run: &Run, Resolved { plugin, settings, .. }: &Resolved) -> Result<Pipeline> {
     Ok(Pipeline::new(&run.worker.settings.values, settings, plugin.about().takes_bytes)?.serving(&**plugin))
 }
 
@@ -93,6 +104,17 @@ pub async fn committed(run: &Run, resolved: &Resolved) -> Result<Offsets> {
     let offsets = resolved.context.cluster.committed_offsets(&group).await.map_err(error)?;
 
     Ok(offsets.iter().map(|((topic, index), offset)| ((topic.into(), index.0), offset.0)).collect())
+}
+
+/// A task that buffers records stores them before a lock. Its own interval could outlast each wait for it.
+pub async fn flush(task: &SharedTask, routed: &str) -> Result<()> {
+    let mut task = task.lock().await;
+    if task.writes_through() {
+        return Ok(());
+    }
+
+    copies(&mut task)?.lock(routed, &[]).await?;
+    copies(&mut task)?.delete(routed, &[]).await
 }
 
 async fn bounds(cluster: &Cluster, topics: &[Str]) -> Result<Spans> {
@@ -138,6 +160,7 @@ impl<'a> TaskSite<'a> {
         run: &'a Run,
         resolved: &'a Resolved,
         task: &'a SharedTask,
+        consumed: &'a parking_lot::Mutex<Offsets>,
         target: Target,
         is_wanted: &'a (dyn Fn(&Board) -> bool + Sync),
     ) -> Result<Self> {
@@ -149,12 +172,14 @@ impl<'a> TaskSite<'a> {
             run,
             resolved,
             task,
+            consumed,
             target,
             is_wanted,
             locked: None,
             pipeline: pipeline_of(run, resolved)?,
             reader: Reader::new(&resolved.context.cluster, reading),
             rest: None,
+            flushed: None,
             memory: resolved.context.memory.fetches.join(),
         })
     }
@@ -165,6 +190,10 @@ impl<'a> TaskSite<'a> {
             return Err(Error::Fatal("a later request has replaced it".to_owned()));
         }
         Ok(if self.locked.is_some() { Duration::ZERO } else { PATIENCE })
+    }
+
+    fn take_lock(&mut self) -> Result<MutexGuard<'a, Box<dyn SinkTask>>> {
+        self.locked.take().ok_or_else(|| Error::Retriable("the rows are not locked".to_owned()))
     }
 
     /// Leaves half of the time to a task that has records to write.
@@ -186,6 +215,15 @@ impl Site for TaskSite<'_> {
         let mut offsets = patiently!(self.patience()?, committed(self.run, self.resolved).await)?;
         offsets.retain(|(topic, _), _| self.target.topics.iter().any(|name| **name == **topic));
         Ok(offsets)
+    }
+
+    async fn flush(&mut self, ends: &Offsets) -> Result<()> {
+        let is_new = self.flushed.as_ref() != Some(ends) && lag(&self.consumed.lock(), ends) == 0;
+        if is_new {
+            flush(self.task, &self.target.routed).await?;
+            self.flushed = Some(ends.clone());
+        }
+        Ok(())
     }
 
     fn seek(&mut self, spans: Spans) {
@@ -261,10 +299,19 @@ impl Site for TaskSite<'_> {
         Ok(lookups)
     }
 
-    async fn scan(&mut self, after: Option<&str>) -> Result<Page<StoredRow>> {
+    async fn hash(&mut self, of_source: &RangeHash) -> Result<Option<String>> {
+        let began = Instant::now();
+        let hash = patiently!(self.patience()?, {
+            copies(&mut *self.task.lock().await)?.hash(&self.target.routed, of_source).await
+        });
+        self.give_way(began).await;
+        hash
+    }
+
+    async fn scan(&mut self, range: &KeyRange, after: Option<&str>) -> Result<Page<StoredRow>> {
         let began = Instant::now();
         let page = patiently!(self.patience()?, {
-            copies(&mut *self.task.lock().await)?.scan(&self.target.routed, after).await
+            copies(&mut *self.task.lock().await)?.scan(&self.target.routed, range, after).await
         });
         self.give_way(began).await;
         page
@@ -287,8 +334,19 @@ impl Site for TaskSite<'_> {
     }
 
     async fn delete(&mut self, rows: &[RowId]) -> Result<()> {
-        let mut task =
-            self.locked.take().ok_or_else(|| Error::Retriable("the rows are not locked".to_owned()))?;
-        copies(&mut task)?.delete(&self.target.routed, rows).await
+        copies(&mut *self.take_lock()?)?.delete(&self.target.routed, rows).await
+    }
+
+    async fn stage(&mut self, records: Vec<SinkRecord>) -> Result<()> {
+        self.patience()?;
+        let mut task = self.task.lock().await;
+        copies(&mut task)?.stage(&self.target.routed, records).await?;
+
+        self.locked = Some(task);
+        Ok(())
+    }
+
+    async fn finish(&mut self, is_wanted: bool) -> Result<Vec<DataError>> {
+        copies(&mut *self.take_lock()?)?.finish(is_wanted).await
     }
 }

@@ -5,6 +5,7 @@
 
 use super::{
     Sinks, course_of,
+    drifts::DriftKeeper,
     marks::Mark,
     notes::{self, Board, Note, Place, REFRESH_INTERVAL, Snapshot},
 };
@@ -14,7 +15,6 @@ use crate::{
     worker::Resolved,
 };
 use klamm_connect_api::{Result, SnapshotEvent, SourceRecord, SourceTask};
-use klamm_connect_client::{CopyState, VerifyState};
 use klamm_connect_core::evolution::{COLUMNS_HEADER, header_text, writer_of};
 use klamm_connect_transforms::Course;
 use std::{
@@ -33,6 +33,7 @@ pub struct SnapshotKeeper<'a> {
     /// The topics, before the transformations, whose writer is stored.
     signed: BTreeSet<Arc<str>>,
     look_at: Instant,
+    pub drifts: DriftKeeper<'a>,
 }
 
 impl<'a> SnapshotKeeper<'a> {
@@ -49,6 +50,7 @@ impl<'a> SnapshotKeeper<'a> {
             spent,
             signed: BTreeSet::new(),
             look_at: Instant::now(),
+            drifts: DriftKeeper::new(run, resolved),
         })
     }
 
@@ -70,9 +72,10 @@ impl<'a> SnapshotKeeper<'a> {
             }
         }
         self.clear_verified(&board);
+        self.drifts.look(&board, task);
     }
 
-    /// Clears the notices of each table whose copies have all been found equal.
+    /// Clears the notices of each table whose copies have all been found equal, or were repaired.
     fn clear_verified(&mut self, board: &Board) {
         let mut sinks = None;
 
@@ -80,8 +83,7 @@ impl<'a> SnapshotKeeper<'a> {
         {
             let clean = |sink: &String| {
                 let report = board.verification(&place.in_sink(sink))?;
-                (report.state == VerifyState::Equal && !self.spent.contains(&report.id))
-                    .then(|| report.id.clone())
+                (report.state.is_clean() && !self.spent.contains(&report.id)).then(|| report.id.clone())
             };
             if clean(&place.sink).is_none() {
                 continue;
@@ -152,9 +154,7 @@ impl<'a> SnapshotKeeper<'a> {
         last: Snapshot,
     ) -> Result<Option<Snapshot>> {
         let request = board.open_request(place).map(|request| &request.id);
-        let SnapshotEvent::Began { table, id, cause, is_same_database, has_missed_deletes, is_cascade } =
-            event
-        else {
+        let SnapshotEvent::Began { table, id, cause, is_same_database, has_missed_deletes } = event else {
             let is_open = request.is_some() || (!last.id.is_empty() && last.is_running());
             let failure = Some("the table is no longer captured".to_owned());
             let request = request.cloned().or(last.request.clone());
@@ -163,13 +163,6 @@ impl<'a> SnapshotKeeper<'a> {
         if *id == last.id {
             return Ok(None);
         }
-
-        // This snapshot also stands for the last one, unless all copies have decided about that.
-        let has_decided = |sink: &String| {
-            let report = board.report(&place.in_sink(sink), &last.id);
-            report.is_some_and(|report| !report.state.is_running() && report.state != CopyState::Failed)
-        };
-        let is_decided = last.id.is_empty() || (last.to.is_some() && last.sinks.iter().all(has_decided));
 
         // A request that the task has not heard of stays open, because the user's consent is for its id.
         let served =
@@ -181,7 +174,6 @@ impl<'a> SnapshotKeeper<'a> {
             cause: cause.clone(),
             database: if *is_same_database { last.database } else { Some(id.clone()) },
             has_missed_deletes: *has_missed_deletes || (last.has_missed_deletes && last.to.is_none()),
-            may_be_empty: *is_cascade && (is_decided || last.may_be_empty),
             ..Snapshot::default()
         };
 
@@ -199,6 +191,7 @@ impl<'a> SnapshotKeeper<'a> {
                 if *has_missed_deletes && self.may_have_records(&table.topic).await? {
                     self.resolved.context.remarks.record_drift(
                         &table.name,
+                        None,
                         "missed deletes",
                         describe_missed_deletes(&next),
                         format!("Remove them from its copies yourself. A resync cannot, because {obstacle}."),
@@ -257,6 +250,7 @@ impl<'a> SnapshotKeeper<'a> {
         let table = &snapshot.table.name;
         self.resolved.context.remarks.record_drift(
             table,
+            None,
             "resync",
             format!("the resync of {table} is incomplete: {failure}"),
             format!("Remove the cause, and run `klamm connect resync {} {table}`.", self.run.job.connector),

@@ -11,7 +11,9 @@ use super::{
     fingerprints::Fingerprints, history::History, offset_of, read_ends, shorten,
 };
 use crate::bugs::Bug;
-use klamm_connect_api::{Depth, Error, Lookup, Offsets, Result, RowId, SinkRecord, StoredRow};
+use klamm_connect_api::{
+    Depth, Error, Lookup, Offsets, Result, RowId, SinkRecord, StoredRow, ranges::KeyRange,
+};
 use klamm_connect_core::Value;
 use std::collections::BTreeSet;
 use tokio::time::sleep;
@@ -114,7 +116,7 @@ impl<'a> Census<'a> {
         if self.is_shared && !doubts.contains(&Doubt::OtherWriters) {
             doubts.push(Doubt::OtherWriters);
         }
-        if surplus.has_unknown && !doubts.contains(&Doubt::Polling) {
+        if surplus.has_unknown {
             doubts.push(Doubt::UnknownRows);
         }
         doubts.extend(surplus.has_stranger.then_some(Doubt::NeverInTopic));
@@ -213,6 +215,10 @@ impl<'a> Census<'a> {
             || (row.writer.is_some() && row.writer != self.scope.writer && !self.is_former(row))
     }
 
+    fn is_stranger(&self, row: &StoredRow) -> bool {
+        row.is_stranger || self.history.never_had(&row.id)
+    }
+
     fn is_former(&self, row: &StoredRow) -> bool {
         let has_written = |author| self.history.has_written(author, &row.id);
         match &row.writer {
@@ -234,21 +240,31 @@ impl<'a> Census<'a> {
             Author::Source
         } else if self.is_shared {
             Author::Other
+        } else if self.scope.is_sole_writer && !self.is_stranger(row) {
+            Author::Source
         } else {
             Author::Unknown
         }
     }
 
-    /// Scans the copy, and deletes the unconfirmed rows of the `doomed` authors. One without any must come first.
-    pub async fn sweep(&mut self, site: &mut dyn Site, doomed: &[Author]) -> Result<Surplus> {
+    /// Scans the ranges, and deletes the unconfirmed rows of the `doomed` authors. One without any must come first.
+    pub async fn sweep(
+        &mut self,
+        site: &mut dyn Site,
+        mut ranges: &[KeyRange],
+        doomed: &[Author],
+    ) -> Result<Surplus> {
         debug_assert!(!doomed.contains(&Author::Other));
         let mut surplus = Surplus::default();
         let mut candidates = Vec::new();
         let mut cursor: Option<String> = None;
 
-        loop {
-            let page = site.scan(cursor.as_deref()).await?;
+        while let [range, later @ ..] = ranges {
+            let page = site.scan(range, cursor.as_deref()).await?;
             cursor = page.next;
+            if cursor.is_none() {
+                ranges = later;
+            }
             for row in page.rows {
                 if self.confirmed.contains(&row.id) {
                     continue;
@@ -261,7 +277,7 @@ impl<'a> Census<'a> {
                 }
             }
 
-            while candidates.len() >= BATCH_ROWS || (cursor.is_none() && !candidates.is_empty()) {
+            while candidates.len() >= BATCH_ROWS || (ranges.is_empty() && !candidates.is_empty()) {
                 let batch = Vec::from_iter(candidates.drain(..candidates.len().min(BATCH_ROWS)));
                 let mut rows = self.examine(site, batch, doomed).await?;
 
@@ -275,10 +291,8 @@ impl<'a> Census<'a> {
                 }
                 self.tally(&rows, doomed, &mut surplus);
             }
-            if cursor.is_none() {
-                return Ok(surplus);
-            }
         }
+        Ok(surplus)
     }
 
     fn tally(&self, rows: &[StoredRow], doomed: &[Author], surplus: &mut Surplus) {
@@ -292,8 +306,7 @@ impl<'a> Census<'a> {
             surplus.rows += 1;
             surplus.deleted += u64::from(doomed.contains(&author));
             surplus.has_unknown |= author == Author::Unknown;
-            surplus.has_stranger |=
-                author == Author::Unknown && (row.is_stranger || self.history.never_had(&row.id));
+            surplus.has_stranger |= author == Author::Unknown && self.is_stranger(row);
             surplus.has_former |= author == Author::Former;
             surplus.archived += u64::from(self.history.is_archived(&row.id));
             if surplus.sample.len() < SAMPLE_KEYS {

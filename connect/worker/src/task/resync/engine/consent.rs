@@ -1,10 +1,11 @@
-//! Decides whether a copy may lose the rows that a snapshot has not confirmed. It does no I/O.
+//! Decides whether a copy may lose the rows that its source does not have. It does no I/O.
 
+use super::Author;
 use klamm_connect_client::CopyState;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// The answer of a user, for one snapshot and one sink.
+/// The answer of a user, for one snapshot or repair, and one sink.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Consent {
     Keep,
@@ -19,6 +20,12 @@ pub enum Doubt {
     Archive(String),
     OtherWriters,
     OtherDatabase,
+    /// Without consent, a repair does not even write.
+    Rewound,
+    /// For this reason.
+    HiddenRemoval(String),
+    LeaderChanged,
+    Unexplained,
     EmptyTable,
     KeptBefore,
     ArchivedRows,
@@ -31,26 +38,33 @@ pub enum Doubt {
 impl Doubt {
     /// True if the rows are probably wanted, or may be the last ones.
     pub fn is_grave(&self) -> bool {
-        !matches!(self, Self::Polling | Self::UnknownRows)
+        !matches!(self, Self::Polling | Self::Unexplained)
     }
 }
 
 impl fmt::Display for Doubt {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Self::Archive(reason) => reason,
+            Self::Archive(reason) | Self::HiddenRemoval(reason) => reason,
             Self::OtherWriters => "other sources write to the same table",
             Self::OtherDatabase => {
-                "the source's database or table may have been replaced, or it has skipped deletes, a TRUNCATE or a \
-                 dropped partition"
+                "the source's database or table may have been replaced, or it has lost its log position or \
+                 skipped deletes, a TRUNCATE or a dropped partition"
             }
+            Self::Rewound => "the source's database or table may have been rewound or replaced",
+            Self::LeaderChanged => {
+                "a leader of the topic has changed during the snapshot, which can lose records"
+            }
+            Self::Unexplained => "the source's log shows no delete, cascade or TRUNCATE for the extra rows",
             Self::EmptyTable => "the source's table is empty",
-            Self::KeptBefore => "an earlier resync has kept rows",
+            Self::KeptBefore => "an earlier resync or repair has kept rows",
             Self::ArchivedRows => "the copy has kept rows whose deletes are in the topic",
             Self::FormerWriter => "a deleted connector wrote some of the rows",
             Self::NeverInTopic => "some rows were never in the topic, so the table may have another writer",
             Self::Polling => "a polling source never sends deletes",
-            Self::UnknownRows => "the topic does not show that this source wrote them",
+            Self::UnknownRows => {
+                "nothing shows that this source wrote the extra rows, and not another writer"
+            }
         })
     }
 }
@@ -70,6 +84,14 @@ pub fn hold(doubts: &[Doubt], consent: Option<Consent>) -> Option<CopyState> {
     }
 }
 
+/// The writers whose rows go, unless they are [held](hold).
+pub fn doomed(consent: Option<Consent>) -> &'static [Author] {
+    match consent {
+        Some(Consent::Delete) => &[Author::Source, Author::Unknown, Author::Former],
+        _ => &[Author::Source],
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::{Consent::*, Doubt::*, *};
@@ -79,7 +101,9 @@ mod tests {
     fn each_doubt_needs_its_consent() {
         for (doubts, unasked, executed) in [
             (vec![], None, None),
-            (vec![UnknownRows], Some(Waiting), None),
+            (vec![Unexplained], Some(Waiting), None),
+            (vec![UnknownRows], Some(Waiting), Some(Waiting)),
+            (vec![Rewound], Some(Waiting), Some(Waiting)),
             (vec![Polling], Some(Kept), None),
             (vec![Archive(String::new())], Some(Kept), Some(Kept)),
             (vec![OtherWriters], Some(Waiting), Some(Waiting)),

@@ -1,22 +1,30 @@
-//! The algorithms of resync and verify (docs/internals/resync.md). They reach topic, copy and source only through
+//! The algorithms of resync, verify and repair (docs/internals/resync.md). They reach topic, copy and source only through
 //! [`Site`] and [`SourceRows`], so the simulation runs them unchanged.
 
+mod causes;
 mod census;
 mod consent;
 mod fingerprints;
 mod history;
 mod repair;
+mod schedule;
 #[cfg(test)]
 mod simulation;
+mod sweep;
 mod verify;
 
+pub use causes::{Cause, Standing};
 pub use consent::{Consent, Doubt};
-pub use repair::{Proof, repair};
+pub use repair::{Mandate, repair};
+pub use schedule::{Cost, Schedule};
+pub use sweep::{Proof, sweep_stale_rows};
 pub use verify::verify;
 
 use klamm_connect_api::{
     Depth, Error, Lookup, Offsets, Page, Result, RowId, SinkRecord, StoredRow, TopicPartition, async_trait,
+    ranges::{KeyRange, RangeHash},
 };
+use klamm_connect_core::DataError;
 use std::{
     collections::{BTreeMap, BTreeSet},
     ops::Range,
@@ -44,8 +52,16 @@ pub struct Scope {
     pub former_writers: BTreeSet<String>,
     /// Those that the settings and earlier resyncs give.
     pub doubts: Vec<Doubt>,
+    /// The copy has proof that no other source has written to it.
+    pub is_sole_writer: bool,
     /// The memory suffices for this number of rows.
     pub rows_max: usize,
+}
+
+impl Scope {
+    pub fn is_archive(&self) -> bool {
+        self.doubts.iter().any(|doubt| matches!(doubt, Doubt::Archive(_)))
+    }
 }
 
 /// The writer of a record, as its header or its topic proves it.
@@ -73,21 +89,29 @@ pub trait Site: Send {
     async fn bounds(&mut self) -> Result<Spans>;
     /// The copy has all records before these offsets.
     async fn committed(&mut self) -> Result<Offsets>;
+    /// Lets a sink that buffers records commit early, once it has read up to these offsets.
+    async fn flush(&mut self, ends: &Offsets) -> Result<()>;
     fn seek(&mut self, spans: Spans);
     /// Returns `None` at the end of the spans. It skips records that have expired.
     async fn read(&mut self) -> Result<Option<Batch>>;
 
     async fn look_up(&mut self, records: &[SinkRecord], depth: Depth) -> Result<Vec<Lookup>>;
-    async fn scan(&mut self, after: Option<&str>) -> Result<Page<StoredRow>>;
+    async fn hash(&mut self, of_source: &RangeHash) -> Result<Option<String>>;
+    async fn scan(&mut self, range: &KeyRange, after: Option<&str>) -> Result<Page<StoredRow>>;
     async fn lock(&mut self, rows: &[RowId]) -> Result<Vec<RowId>>;
     async fn delete(&mut self, rows: &[RowId]) -> Result<()>;
+    async fn stage(&mut self, records: Vec<SinkRecord>) -> Result<()>;
+    async fn finish(&mut self, is_wanted: bool) -> Result<Vec<DataError>>;
 }
 
 /// The rows of the source's table, as the sink's task would get them.
 #[async_trait]
 pub trait SourceRows: Send {
     async fn read_range(&mut self, after: Option<&str>) -> Result<Page<SinkRecord>>;
+    async fn hash(&mut self, after: Option<&str>) -> Result<Option<RangeHash>>;
     async fn is_published(&mut self) -> Result<bool>;
+    /// Returns what is known about the table once its task has looked at all that the reads have seen.
+    async fn review(&mut self) -> Result<Standing>;
 }
 
 async fn read_ends(site: &mut dyn Site) -> Result<Offsets> {
@@ -126,6 +150,7 @@ async fn await_sink(site: &mut dyn Site, lag_max: i64) -> Result<()> {
         } else if advanced_at.elapsed() >= PATIENCE {
             return Err(Error::Retriable(format!("the sink has not committed its last {behind} records")));
         }
+        site.flush(&ends).await?;
         sleep(POLL_INTERVAL).await;
     }
 }

@@ -1,54 +1,178 @@
-//! The sink's half of a resync. It keeps no state, so it can be repeated after a kill at any point.
+//! Writes the rows in which a copy differs from its source, and deletes its extra rows. It keeps no state, so it can be
+//! repeated after a kill at any point.
+//!
+//! 1. The sink commits all changes from before the repair, so that no older record can follow its writes.
+//! 2. A [comparison](super::verify) finds the rows that are still wrong once the sink has caught up with their read.
+//! 3. They are staged, which keeps other tasks from their keys. Whatever has written one of them was in the topic by
+//!    then. So they are committed only if the topic has no record for them since before their read, and any later
+//!    record overwrites them.
 
-use super::{Author, Consent, Doubt, Scope, Site, census::Census, consent::hold};
-use klamm_connect_api::{Offsets, Result};
-use klamm_connect_client::{CopyResync, CopyState};
+use super::{
+    Consent, Doubt, Scope, Site, SourceRows,
+    consent::{doomed, hold},
+    verify::{Comparison, Findings, await_changes},
+};
+use crate::bugs::Bug;
+use klamm_connect_api::{Depth, Error, Result, SinkRecord};
+use klamm_connect_client::{CopyState, DifferenceKind, Verification, VerifyState};
 
-/// Each row that the table had at `to` has a record between these offsets.
-pub struct Proof {
-    pub from: Offsets,
-    pub to: Offsets,
-    pub may_be_empty: bool,
+pub struct Mandate {
+    /// `None` if nobody has asked for the repair.
+    pub consent: Option<Consent>,
+    /// The table may have a schema that no record has shown to the sink.
+    pub follows_schema: bool,
 }
 
-/// The sink must have committed `proof.to`. Also returns the doubts for which rows were kept.
+struct Repair<'a> {
+    comparison: Comparison<'a>,
+    scope: &'a Scope,
+    consent: Option<Consent>,
+    is_rewound: bool,
+    refusal: Option<String>,
+}
+
+/// Also returns the doubts for which rows have stayed as they are.
 pub async fn repair(
     site: &mut dyn Site,
+    source: &mut dyn SourceRows,
     scope: &Scope,
-    proof: &Proof,
-    consent: Option<Consent>,
-) -> Result<(CopyResync, Vec<Doubt>)> {
-    let mut census = Census::new(scope, proof.from.clone());
-    census.advance(site, &proof.to).await?;
-    let is_empty = census.upserts == 0;
-
-    census.follow(site).await?;
-    census.check_complete()?;
-
-    let surplus = census.sweep(site, &[]).await?;
-    let mut doubts = census.doubts(&surplus);
-    doubts.extend((is_empty && !proof.may_be_empty).then_some(Doubt::EmptyTable));
-
-    let mut report = CopyResync {
-        state: CopyState::Done,
-        unconfirmed: surplus.rows,
-        foreign: surplus.foreign,
-        sample: surplus.sample,
-        ..CopyResync::default()
-    };
-    if surplus.rows == 0 {
-        return Ok((report, Vec::new()));
-    }
-    if let Some(state) = hold(&doubts, consent) {
-        let reasons = doubts.iter().map(Doubt::to_string).collect();
-        return Ok((CopyResync { state, reasons, ..report }, doubts));
+    ignored: &[String],
+    mandate: &Mandate,
+) -> Result<(Verification, Vec<Doubt>)> {
+    source.read_range(None).await?;
+    if !Bug::RepairBeforeOlderRecords.is_active() {
+        await_changes(site, source).await?;
     }
 
-    let doomed: &[Author] = match consent {
-        Some(Consent::Delete) => &[Author::Source, Author::Unknown, Author::Former],
-        Some(_) => &[Author::Source, Author::Unknown],
-        None => &[Author::Source],
-    };
-    report.deleted = census.sweep(site, doomed).await?.deleted;
-    Ok((report, Vec::new()))
+    let comparison = Comparison::begin(site, source, scope, ignored, Depth::Values).await?;
+    let mut repair = Repair { comparison, scope, consent: mandate.consent, is_rewound: false, refusal: None };
+    if mandate.follows_schema {
+        repair.show_schema().await?;
+    }
+    while !repair.comparison.is_at_end {
+        let suspects = repair.comparison.find_suspects().await?;
+        repair.mend(suspects).await?;
+    }
+    repair.end().await
+}
+
+impl Repair<'_> {
+    /// Writes the first row, because a sink alters its table only for a record, and that can change all rows.
+    async fn show_schema(&mut self) -> Result<()> {
+        let mut rows = self.comparison.source.read_range(None).await?.rows;
+        rows.truncate(1);
+        await_changes(self.comparison.site, self.comparison.source).await?;
+
+        if !rows.is_empty() && self.may_write().await? {
+            let first = self.comparison.compare(rows, true).await?;
+            self.write(first).await?;
+        }
+        Ok(())
+    }
+
+    async fn may_write(&mut self) -> Result<bool> {
+        if self.consent.is_none() && !self.is_rewound {
+            let doubts = self.comparison.source.review().await?.doubts;
+            self.is_rewound = doubts.iter().chain(&self.scope.doubts).any(|doubt| *doubt == Doubt::Rewound);
+        }
+        Ok(!self.is_rewound)
+    }
+
+    async fn mend(&mut self, suspects: Vec<SinkRecord>) -> Result<()> {
+        if suspects.is_empty() {
+            return Ok(());
+        }
+        await_changes(self.comparison.site, self.comparison.source).await?;
+
+        let wrong = self.comparison.compare(suspects, false).await?;
+        if wrong.is_empty() || self.may_write().await? {
+            return self.write(wrong).await;
+        }
+        self.comparison.recheck(wrong.into_values().map(|(_, record)| record).collect()).await
+    }
+
+    /// Step 3. A row that has a newer record is left to that.
+    async fn write(&mut self, mut wrong: Findings) -> Result<()> {
+        let comparison = &mut self.comparison;
+        let mut size = wrong.len();
+
+        loop {
+            comparison.excuse_changed(&mut wrong).await?;
+            let keys = Vec::from_iter(wrong.keys().take(size).cloned());
+            if keys.is_empty() {
+                return Ok(());
+            }
+            comparison.site.stage(keys.iter().map(|key| wrong[key].1.clone()).collect()).await?;
+
+            let mut looked = Ok(());
+            if !Bug::WriteWithoutLastLook.is_active() {
+                looked = comparison.excuse_changed(&mut wrong).await.map(drop);
+            }
+            let is_safe = looked.is_ok() && keys.iter().all(|key| wrong.contains_key(key));
+            let finished = comparison.site.finish(is_safe).await;
+            let refusals = looked.and(finished)?;
+
+            // Among fewer rows, it is less likely that one changes.
+            if !is_safe {
+                size = keys.len().div_ceil(2);
+                continue;
+            }
+
+            let (mut found, records): (Vec<_>, _) = keys.iter().filter_map(|key| wrong.remove(key)).unzip();
+            // The row that shows the schema may have been equal.
+            found.retain(|one| one.kind == DifferenceKind::Missing || !one.columns.is_empty());
+            comparison.report.written += found.len().saturating_sub(refusals.len()) as u64;
+            found.into_iter().for_each(|one| comparison.count(one));
+            self.refusal = self.refusal.take().or(refusals.into_iter().next().map(|cause| cause.0));
+
+            // This confirms the new rows, which would otherwise be extra.
+            comparison.compare(records, false).await?;
+        }
+    }
+
+    async fn end(mut self) -> Result<(Verification, Vec<Doubt>)> {
+        let comparison = &mut self.comparison;
+        let surplus = comparison.find_extra_rows().await?;
+        let mut doubts = Vec::new();
+        let mut held = None;
+
+        if surplus.rows > 0 {
+            let standing = comparison.source.review().await?;
+            doubts = comparison.census.doubts(&surplus);
+            doubts.extend(standing.doubts.into_iter().filter(|doubt| !self.scope.doubts.contains(doubt)));
+            doubts
+                .extend((comparison.report.rows == 0 && !standing.may_be_empty).then_some(Doubt::EmptyTable));
+            doubts.extend((doubts.is_empty() && !standing.explains_extra_rows).then_some(Doubt::Unexplained));
+            held = hold(&doubts, self.consent);
+
+            if held.is_none() {
+                let ranges = comparison.read_ranges();
+                let swept = comparison.census.sweep(comparison.site, &ranges, doomed(self.consent)).await?;
+                (comparison.report.extra, comparison.report.deleted) = (swept.rows, swept.deleted);
+                doubts.clear();
+            }
+            comparison.list_extra_rows(surplus);
+        }
+
+        let mut report = self.comparison.report;
+        if self.comparison.has_unavailable {
+            return Err(Error::Retriable(
+                "a wrong row was updated meanwhile, without its large values".to_owned(),
+            ));
+        }
+        // An extra row may have had the unique value of a refused one.
+        if let Some(refusal) = self.refusal.as_ref().filter(|_| report.deleted > 0) {
+            return Err(Error::Retriable(format!("the copy has refused a row: {refusal}")));
+        }
+
+        if self.is_rewound && report.left() > 0 && !doubts.contains(&Doubt::Rewound) {
+            doubts.push(Doubt::Rewound);
+        }
+        report.reasons = doubts.iter().map(Doubt::to_string).collect();
+        report.reasons.extend(self.refusal.map(|refusal| format!("the copy has refused a row: {refusal}")));
+
+        let archived = if held == Some(CopyState::Kept) { report.extra } else { 0 };
+        report.state = if report.left() == archived { VerifyState::Repaired } else { VerifyState::Different };
+        Ok((report, doubts))
+    }
 }

@@ -3,8 +3,8 @@
 
 use super::*;
 use crate::bugs::{ACTIVE, Bug};
-use klamm_connect_api::Origin;
-use klamm_connect_client::{CopyState, DifferenceKind, VerifyState};
+use klamm_connect_api::{DriftKind, Origin};
+use klamm_connect_client::{CopyState, DifferenceKind, Verification, VerifyState};
 use klamm_connect_core::{Data, Record, Value};
 use parking_lot::{Mutex, MutexGuard};
 use std::collections::{BTreeSet, VecDeque};
@@ -42,6 +42,9 @@ struct World {
     partitions: [Partition; 3],
     copy: BTreeMap<u8, i64>,
     locked: BTreeSet<u8>,
+    staged: Vec<(u8, i64)>,
+    standing: Standing,
+    has_hashes: bool,
     spans: Spans,
     /// The writes that the source's reader has seen.
     seen: usize,
@@ -51,6 +54,7 @@ impl World {
     fn new(seed: u64) -> Self {
         let mut world = Self { random: seed, ..Self::default() };
         world.load = [5, 20, 40][world.roll(3) as usize];
+        world.has_hashes = world.roll(2) == 0;
 
         (0..BUSY_KEYS as u8).step_by(2).chain(QUIET_KEYS).for_each(|key| world.write(key, true));
         world.drain();
@@ -70,6 +74,12 @@ impl World {
 
         apply(&mut self.table, change);
         self.unpublished.push_back(change);
+    }
+
+    /// As `ALTER TABLE` does.
+    fn rewrite(&mut self, key: u8) {
+        self.writes += 1;
+        self.table.insert(key, self.writes as i64);
     }
 
     fn publish(&mut self, change: Change) {
@@ -130,7 +140,7 @@ impl World {
         }
 
         self.drain();
-        Proof { from, to: self.offsets(|one| one.log.len()), may_be_empty: false }
+        Proof { from, to: self.offsets(|one| one.log.len()) }
     }
 }
 
@@ -149,6 +159,18 @@ fn record(key: u8, value: Option<i64>) -> SinkRecord {
 
 fn first_after(cursor: Option<&str>) -> u8 {
     cursor.map_or(0, |key| key.parse::<u8>().unwrap() + 1)
+}
+
+fn within<'a>(
+    rows: &'a BTreeMap<u8, i64>,
+    range: &KeyRange,
+) -> impl Iterator<Item = (&'a u8, &'a i64)> + use<'a> {
+    let last = range.last.as_ref().map_or(u8::MAX, |key| key.parse().unwrap());
+    rows.range(first_after(range.after.as_deref())..).take_while(move |(key, _)| **key <= last)
+}
+
+fn hash(rows: &BTreeMap<u8, i64>, range: &KeyRange) -> String {
+    format!("{:?}", Vec::from_iter(within(rows, range)))
 }
 
 struct Handle<'a>(&'a Mutex<World>);
@@ -181,6 +203,10 @@ impl Site for Handle<'_> {
         Ok(self.call()?.offsets(|one| one.committed))
     }
 
+    async fn flush(&mut self, _: &Offsets) -> Result<()> {
+        Ok(())
+    }
+
     fn seek(&mut self, spans: Spans) {
         self.0.lock().spans = spans;
     }
@@ -206,12 +232,41 @@ impl Site for Handle<'_> {
 
             let Value::Int64(value) = record.value.value else { return Lookup::Delete { key, row } };
             let differing = Vec::from_iter(stored.filter(|one| **one != value).map(|_| "n".to_owned()));
-            Lookup::Upsert { key, row, differing }
+            Lookup::Upsert { key, row, differing, unavailable: Vec::new() }
         };
         Ok(records.iter().map(look_up).collect())
     }
 
-    async fn scan(&mut self, after: Option<&str>) -> Result<Page<StoredRow>> {
+    async fn hash(&mut self, of_source: &RangeHash) -> Result<Option<String>> {
+        Ok(Some(hash(&self.call()?.copy, &of_source.range)))
+    }
+
+    async fn stage(&mut self, records: Vec<SinkRecord>) -> Result<()> {
+        let mut world = self.call()?;
+        let row = |SinkRecord { record, .. }: &SinkRecord| match (&record.key.value, &record.value.value) {
+            (Value::Int16(key), Value::Int64(value)) => (*key as u8, *value),
+            _ => unreachable!(),
+        };
+
+        world.staged = records.iter().map(row).collect();
+        world.locked = world.staged.iter().map(|(key, _)| *key).collect();
+        Ok(())
+    }
+
+    async fn finish(&mut self, is_wanted: bool) -> Result<Vec<DataError>> {
+        let mut world = self.call()?;
+        let locked = std::mem::take(&mut world.locked);
+
+        for (key, value) in std::mem::take(&mut world.staged).into_iter().filter(|_| is_wanted) {
+            require(
+                locked.contains(&key) && world.copy.insert(key, value) <= Some(value),
+                "it keeps a newer change",
+            )?;
+        }
+        Ok(Vec::new())
+    }
+
+    async fn scan(&mut self, range: &KeyRange, after: Option<&str>) -> Result<Page<StoredRow>> {
         let first = first_after(after);
         let row = |key: u8| StoredRow {
             id: RowId(vec![key]),
@@ -220,7 +275,12 @@ impl Site for Handle<'_> {
             is_stranger: false,
         };
 
-        let rows = Vec::from_iter(self.call()?.copy.range(first..).take(10).map(|(key, _)| row(*key)));
+        let rows = Vec::from_iter(
+            within(&self.call()?.copy, range)
+                .filter(|(key, _)| **key >= first)
+                .take(10)
+                .map(|(key, _)| row(*key)),
+        );
         Ok(Page { next: rows.last().map(|row| row.key.clone()), rows })
     }
 
@@ -257,6 +317,26 @@ impl SourceRows for Handle<'_> {
         Ok(Page { rows: rows.map(|(key, value)| record(*key, Some(*value))).collect(), next })
     }
 
+    async fn hash(&mut self, after: Option<&str>) -> Result<Option<RangeHash>> {
+        let world = self.call()?;
+        let last = world.table.range(first_after(after)..).nth(4).map(|(key, _)| key.to_string());
+        let range = KeyRange { after: after.map(str::to_owned), last: last.clone() };
+
+        Ok(world.has_hashes.then(|| RangeHash {
+            engine: klamm_connect_api::ranges::Engine::Postgres,
+            key: String::new(),
+            columns: Vec::new(),
+            rows: within(&world.table, &range).count() as u64,
+            hash: hash(&world.table, &range),
+            range,
+            next: last,
+        }))
+    }
+
+    async fn review(&mut self) -> Result<Standing> {
+        Ok(self.call()?.standing.clone())
+    }
+
     async fn is_published(&mut self) -> Result<bool> {
         let world = self.call()?;
         Ok(world.writes - world.unpublished.len() >= world.seen)
@@ -269,6 +349,7 @@ fn scope() -> Scope {
         writer: None,
         former_writers: BTreeSet::new(),
         doubts: Vec::new(),
+        is_sole_writer: false,
         rows_max: 1000,
     }
 }
@@ -277,14 +358,14 @@ fn require(holds: bool, claim: &str) -> Result<()> {
     if holds { Ok(()) } else { Err(Error::Unexpected(format!("not true: {claim}"))) }
 }
 
-async fn repair_through_kills(
+async fn sweep_through_kills(
     world: &Mutex<World>,
     proof: &Proof,
     consent: Option<Consent>,
 ) -> Result<CopyState> {
     world.lock().kills = 1;
     loop {
-        match repair(&mut Handle(world), &scope(), proof, consent).await {
+        match sweep_stale_rows(&mut Handle(world), &scope(), proof, consent).await {
             Err(Error::Restart(_) | Error::Retriable(_)) => {}
             outcome => return Ok(outcome?.0.state),
         }
@@ -309,11 +390,11 @@ async fn check_resync(seed: u64) -> Result<()> {
     let world = Mutex::new(world);
 
     if has_shard || has_stranger {
-        require(repair_through_kills(&world, &proof, None).await? == CopyState::Waiting, "it waits")?;
+        require(sweep_through_kills(&world, &proof, None).await? == CopyState::Waiting, "it waits")?;
         require(world.lock().copy.contains_key(&QUIET_KEYS.start), "it deletes nothing while it waits")?;
     }
     let consent = (has_shard || has_stranger || expires).then_some(Consent::Delete);
-    let outcome = repair_through_kills(&world, &proof, consent).await;
+    let outcome = sweep_through_kills(&world, &proof, consent).await;
     if expires {
         return require(matches!(outcome, Err(Error::Fatal(_))), "an expired snapshot proves nothing");
     }
@@ -349,10 +430,66 @@ async fn check_verify(seed: u64) -> Result<()> {
     require((report.state == VerifyState::Equal) == expected.is_empty(), "the state agrees")
 }
 
+async fn repair_through_kills(
+    world: &Mutex<World>,
+    scope: &Scope,
+    consent: Option<Consent>,
+) -> Result<Verification> {
+    let mandate = Mandate { consent, follows_schema: world.lock().roll(2) == 0 };
+    world.lock().kills = 1;
+    loop {
+        match repair(&mut Handle(world), &mut Handle(world), scope, &[], &mandate).await {
+            Err(Error::Restart(_) | Error::Retriable(_)) => world.lock().locked.clear(),
+            outcome => return Ok(outcome?.0),
+        }
+    }
+}
+
+fn standing(kinds: &[DriftKind]) -> Standing {
+    let cause = |kind: &DriftKind| Cause {
+        id: String::new(),
+        kind: *kind,
+        text: String::new(),
+        topic: String::new(),
+    };
+    Standing::of(&Vec::from_iter(kinds.iter().map(cause)), false)
+}
+
+async fn check_repair(seed: u64) -> Result<()> {
+    let mut world = World::new(seed);
+    let has_shard = seed.is_multiple_of(8);
+    if has_shard {
+        world.publish(Change { key: STRANGER, value: Some(0), author: Author::Other });
+    }
+    (0..30).for_each(|_| world.step());
+
+    // None of these changes has an event, and an older one may still be on its way.
+    world.write(51, true);
+    world.table.remove(&50);
+    for key in [0, 1, 2, 3, 4, 5, 6, 7, 51, 60] {
+        world.rewrite(key);
+    }
+    world.standing = standing(&[DriftKind::Cascade]);
+
+    let world = Mutex::new(world);
+    let report = repair_through_kills(&world, &scope(), None).await?;
+    require(report.written <= 10, "it writes only what differs")?;
+    require((report.state == VerifyState::Different) == has_shard, "a shared table waits")?;
+
+    let mut world = world.into_inner();
+    world.drain();
+    for key in [50, STRANGER] {
+        require(world.copy.remove(&key).is_some() == has_shard, "only a shared table keeps extra rows")?;
+    }
+    require(world.copy == world.table, "the copy equals its table")
+}
+
 async fn first_failure() -> Option<(u64, Error)> {
     let seeds = std::env::var("KLAMM_WORKER_SEEDS").map_or(400, |seeds| seeds.parse().unwrap());
     for seed in 0..seeds {
-        if let Err(error) = check_resync(seed).await.and(check_verify(seed).await) {
+        if let Err(error) =
+            check_resync(seed).await.and(check_verify(seed).await).and(check_repair(seed).await)
+        {
             return Some((seed, error));
         }
     }
@@ -360,7 +497,7 @@ async fn first_failure() -> Option<(u64, Error)> {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_resync_deletes_only_dead_rows_and_verify_finds_only_wrong_ones() {
+async fn only_dead_rows_are_deleted_and_only_wrong_ones_are_found_and_written() {
     assert_eq!(first_failure().await, None);
 }
 
@@ -368,7 +505,16 @@ async fn a_resync_deletes_only_dead_rows_and_verify_finds_only_wrong_ones() {
 async fn the_simulation_catches_each_seeded_bug() {
     use Bug::*;
 
-    for bug in [DeleteWithoutLastLook, LookUpUncommittedOnce, IgnoreExpiry, ClaimAllRows, BlameChangedRow] {
+    for bug in [
+        DeleteWithoutLastLook,
+        LookUpUncommittedOnce,
+        IgnoreExpiry,
+        ClaimAllRows,
+        BlameChangedRow,
+        WriteWithoutLastLook,
+        RepairBeforeOlderRecords,
+        SweepHashedRanges,
+    ] {
         ACTIVE.set(Some(bug));
         let failure = first_failure().await;
         ACTIVE.set(None);
@@ -377,14 +523,43 @@ async fn the_simulation_catches_each_seeded_bug() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn only_a_cascade_empties_a_copy_without_consent() {
-    for (may_be_empty, state) in [(false, CopyState::Waiting), (true, CopyState::Done)] {
-        let mut world = World { load: 0, table: BTreeMap::new(), ..World::new(0) };
-        let proof = Proof { may_be_empty, ..world.snapshot() };
-        let world = Mutex::new(world);
+async fn a_repair_deletes_unasked_only_what_the_log_explains() {
+    use DriftKind::*;
 
-        assert_eq!(repair_through_kills(&world, &proof, None).await, Ok(state));
-        assert_eq!(world.lock().copy.is_empty(), may_be_empty);
+    // The causes, whether the table is empty, whether the topic has expired, and what the repair then does.
+    for (kinds, is_empty, has_expired, is_sole_writer, expected) in [
+        (&[Removal][..], true, false, false, "deletes"),
+        (&[Gap], false, true, true, "writes, deletes"),
+        (&[Gap], false, true, false, "writes"),
+        (&[Gap], true, false, true, ""),
+        (&[Values], false, false, true, "writes"),
+        (&[Cascade, HiddenRemoval], false, false, true, "writes"),
+        (&[Cascade, Archive], false, false, true, "writes"),
+        (&[Removal, OtherDatabase], false, false, true, ""),
+    ] {
+        let mut world = World { load: 0, standing: standing(kinds), ..World::new(0) };
+        world.rewrite(51);
+        world.table.retain(|key, _| !is_empty && *key != 50);
+        for partition in world.partitions.iter_mut().filter(|_| has_expired) {
+            partition.start = partition.committed;
+        }
+
+        let before = world.copy[&51];
+        let (world, scope) = (Mutex::new(world), Scope { is_sole_writer, ..scope() });
+        let report = repair_through_kills(&world, &scope, None).await.unwrap();
+
+        let copy = world.lock().copy.clone();
+        let done = [
+            ("writes", copy.get(&51).is_some_and(|now| *now != before)),
+            ("deletes", !copy.contains_key(&50)),
+        ];
+        let done = Vec::from_iter(done.iter().filter(|one| one.1).map(|one| one.0));
+        assert_eq!(done.join(", "), expected, "{kinds:?}");
+        assert_eq!(report.state == VerifyState::Repaired, expected.contains("deletes"), "{kinds:?}");
+
+        repair_through_kills(&world, &scope, Some(Consent::Delete)).await.unwrap();
+        let world = world.into_inner();
+        assert_eq!(world.copy, world.table);
     }
 }
 
@@ -394,8 +569,9 @@ async fn a_row_that_is_probably_wanted_needs_full_consent() {
 
     for (last, start, state) in [
         (None, 0, CopyState::Waiting),
-        (None, 1, CopyState::Done),
-        (change(Some(0), Author::Unknown), 0, CopyState::Done),
+        (None, 1, CopyState::Waiting),
+        (change(Some(0), Author::Unknown), 0, CopyState::Waiting),
+        (change(Some(0), Author::Source), 0, CopyState::Done),
         (change(Some(0), Author::Former), 0, CopyState::Waiting),
         (change(None, Author::Source), 0, CopyState::Waiting),
     ] {
@@ -407,7 +583,7 @@ async fn a_row_that_is_probably_wanted_needs_full_consent() {
         let world = Mutex::new(world);
 
         for (consent, state) in [(Consent::DeleteUnknown, state), (Consent::Delete, CopyState::Done)] {
-            assert_eq!(repair_through_kills(&world, &proof, Some(consent)).await, Ok(state));
+            assert_eq!(sweep_through_kills(&world, &proof, Some(consent)).await, Ok(state));
             assert_eq!(world.lock().copy.contains_key(&STRANGER), state == CopyState::Waiting);
         }
     }

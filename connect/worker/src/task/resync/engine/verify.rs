@@ -1,6 +1,7 @@
 //! Compares a copy with its source while both change.
 //!
-//! 1. The copy compares each key range of the source. A row that differs is only a suspect.
+//! 1. Both ends hash a key range if they can. Otherwise, or if the hashes differ, the copy compares its rows. A row
+//!    that differs is only a suspect.
 //! 2. Once the source has published what was read, and the sink has committed that, suspects are compared again.
 //! 3. One that still differs is wrong, unless the topic has a newer record for it. That record takes its place, and
 //!    step 2 is repeated. A polling source skips versions of a row, so it must also still have the same row.
@@ -8,39 +9,46 @@
 
 use super::{
     BATCH_ROWS, Doubt, PATIENCE, POLL_INTERVAL, SAMPLE_KEYS, Scope, Site, SourceRows, await_sink, between,
-    census::Census, read_ends, shorten,
+    census::{Census, Surplus},
+    offset_of, read_ends, shorten,
 };
 use crate::bugs::Bug;
-use klamm_connect_api::{Depth, Error, Lookup, Offsets, Result, SinkRecord};
+use klamm_connect_api::{Depth, Error, Lookup, Offsets, Result, SinkRecord, ranges::KeyRange};
 use klamm_connect_client::{Difference, DifferenceKind, Verification, VerifyState};
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    mem::take,
-};
+use std::collections::{BTreeMap, BTreeSet};
 use tokio::time::{Instant, sleep};
 
-const SUSPECT_BYTES_MAX: usize = 8 << 20;
+const SUSPECT_BYTES_MAX: usize = 16 << 20;
 const ROUNDS: usize = 2;
 /// New rows can push a suspect into a later key range. A deleted one is in none, so the search needs an end.
 const REREAD_RANGES_MAX: usize = 8;
 /// Further differences are counted without step 2, which would take hours for a column that is wrong in all rows.
 const RECHECKED_MAX: u64 = 10_000;
+/// If so many first hashes differ, the two ends probably print their values differently.
+const HASH_ATTEMPTS: usize = 4;
 
 /// By key, each with the record that the copy should have.
-type Findings = BTreeMap<String, (Difference, SinkRecord)>;
+pub type Findings = BTreeMap<String, (Difference, SinkRecord)>;
 
-struct Comparison<'a> {
-    site: &'a mut dyn Site,
-    source: &'a mut dyn SourceRows,
+pub struct Comparison<'a> {
+    pub site: &'a mut dyn Site,
+    pub source: &'a mut dyn SourceRows,
     ignored: &'a [String],
-    census: Census<'a>,
+    depth: Depth,
+    pub census: Census<'a>,
     /// The ends of the topics before the present suspects were read.
-    mark: Offsets,
+    pub mark: Offsets,
     is_polling: bool,
-    is_archive: bool,
     /// The start of the key range of each present suspect.
     ranges: BTreeMap<String, Option<String>>,
-    report: Verification,
+    cursor: Option<String>,
+    pub is_at_end: bool,
+    hash_attempts: usize,
+    /// Those whose hashes are equal, in their order.
+    equal_ranges: Vec<KeyRange>,
+    /// A newer record has left out the value of a column that differs.
+    pub has_unavailable: bool,
+    pub report: Verification,
 }
 
 /// The `ignored` columns may differ.
@@ -50,68 +58,151 @@ pub async fn verify(
     scope: &Scope,
     ignored: &[String],
 ) -> Result<Verification> {
-    let mark = read_ends(site).await?;
-    let census = Census::new(scope, mark.clone());
-    let mut comparison = Comparison {
-        site,
-        source,
-        ignored,
-        census,
-        mark,
-        is_polling: scope.doubts.contains(&Doubt::Polling),
-        is_archive: scope.doubts.iter().any(|doubt| matches!(doubt, Doubt::Archive(_))),
-        ranges: BTreeMap::new(),
-        report: Verification::default(),
-    };
+    let mut comparison = Comparison::begin(site, source, scope, ignored, Depth::Exact).await?;
+    while !comparison.is_at_end {
+        let suspects = comparison.find_suspects().await?;
+        comparison.recheck(suspects).await?;
+    }
 
-    comparison.compare_table().await?;
-    comparison.find_extra_rows().await?;
+    let surplus = comparison.find_extra_rows().await?;
+    if surplus.rows > 0 {
+        let mut doubts = comparison.census.doubts(&surplus);
+        doubts.extend((comparison.report.rows == 0).then_some(Doubt::EmptyTable));
+        comparison.report.reasons =
+            doubts.iter().filter(|one| one.is_grave()).map(Doubt::to_string).collect();
+    }
+    if !scope.is_archive() || surplus.archived < surplus.rows {
+        comparison.list_extra_rows(surplus);
+    }
 
     let report = comparison.report;
     let state = if report.differences.is_empty() { VerifyState::Equal } else { VerifyState::Different };
     Ok(Verification { state, ..report })
 }
 
-impl Comparison<'_> {
-    async fn compare_table(&mut self) -> Result<()> {
+impl<'a> Comparison<'a> {
+    pub async fn begin(
+        site: &'a mut dyn Site,
+        source: &'a mut dyn SourceRows,
+        scope: &'a Scope,
+        ignored: &'a [String],
+        depth: Depth,
+    ) -> Result<Self> {
+        let mark = read_ends(site).await?;
+
+        Ok(Self {
+            site,
+            source,
+            ignored,
+            depth,
+            census: Census::new(scope, mark.clone()),
+            mark,
+            is_polling: scope.doubts.contains(&Doubt::Polling),
+            ranges: BTreeMap::new(),
+            cursor: None,
+            is_at_end: false,
+            hash_attempts: HASH_ATTEMPTS,
+            equal_ranges: Vec::new(),
+            has_unavailable: false,
+            report: Verification::default(),
+        })
+    }
+
+    /// Step 1, until the table ends or the suspects fill their memory.
+    pub async fn find_suspects(&mut self) -> Result<Vec<SinkRecord>> {
+        self.ranges.clear();
         let mut suspects = Vec::new();
         let mut bytes = 0;
-        let mut cursor: Option<String> = None;
+        let mut unhashed = 0;
 
-        loop {
-            let page = self.source.read_range(cursor.as_deref()).await?;
+        while !self.is_at_end && bytes < SUSPECT_BYTES_MAX {
+            if unhashed == 0 {
+                unhashed = self.compare_hashes().await?;
+                continue;
+            }
+
+            let page = self.source.read_range(self.cursor.as_deref()).await?;
             self.report.rows += page.rows.len() as u64;
-            for (key, (difference, record)) in self.compare(page.rows).await? {
-                if self.report.missing + self.report.changed >= RECHECKED_MAX {
+            unhashed = unhashed.saturating_sub(page.rows.len() as u64);
+
+            for (key, (difference, record)) in self.compare(page.rows, false).await? {
+                if self.depth == Depth::Exact && self.report.missing + self.report.changed >= RECHECKED_MAX {
                     self.count(difference);
                 } else {
                     bytes += record.record.memory();
                     suspects.push(record);
-                    self.ranges.insert(key, cursor.clone());
+                    self.ranges.insert(key, self.cursor.clone());
                 }
             }
-
-            cursor = page.next;
-            if cursor.is_none() {
-                return self.recheck(suspects).await;
-            }
-            if bytes >= SUSPECT_BYTES_MAX {
-                self.recheck(take(&mut suspects)).await?;
-                bytes = 0;
-            }
+            self.move_to(page.next);
         }
+        Ok(suspects)
     }
 
-    async fn compare(&mut self, records: Vec<SinkRecord>) -> Result<Findings> {
+    /// Passes the next range if it is equal. Returns the number of rows to read before the next hash.
+    async fn compare_hashes(&mut self) -> Result<u64> {
+        if self.hash_attempts == 0 {
+            return Ok(u64::MAX);
+        }
+
+        let theirs = self.source.hash(self.cursor.as_deref()).await?;
+        let own = match &theirs {
+            Some(theirs) => self.site.hash(theirs).await?,
+            None => None,
+        };
+        match theirs.zip(own) {
+            None => self.hash_attempts = 0,
+            Some((theirs, own)) if theirs.hash == own => {
+                self.hash_attempts = usize::MAX;
+                self.report.rows += theirs.rows;
+                self.equal_ranges.push(theirs.range);
+                self.move_to(theirs.next);
+            }
+            Some((theirs, _)) => {
+                self.hash_attempts -= 1;
+                return Ok(theirs.rows.max(1));
+            }
+        }
+        Ok(0)
+    }
+
+    fn move_to(&mut self, next: Option<String>) {
+        self.is_at_end = next.is_none();
+        self.cursor = next;
+    }
+
+    /// Returns the ranges whose rows were read. The others have no extra rows, and their rows are not confirmed.
+    pub fn read_ranges(&self) -> Vec<KeyRange> {
+        if Bug::SweepHashedRanges.is_active() {
+            return vec![KeyRange::default()];
+        }
+
+        let mut ranges = Vec::new();
+        let mut after = None;
+        for equal in &self.equal_ranges {
+            if equal.after != after {
+                assert!(equal.after.is_some(), "only the first range begins with the table");
+                ranges.push(KeyRange { after, last: equal.after.clone() });
+            }
+            after = equal.last.clone();
+        }
+
+        let has_rest = after.is_some() || self.equal_ranges.is_empty();
+        ranges.extend(has_rest.then_some(KeyRange { after, last: None }));
+        ranges
+    }
+
+    /// With `takes_all`, it also returns the rows that are equal.
+    pub async fn compare(&mut self, records: Vec<SinkRecord>, takes_all: bool) -> Result<Findings> {
         let mut lookups = Vec::with_capacity(records.len());
         for batch in records.chunks(BATCH_ROWS) {
-            lookups.extend(self.site.look_up(batch, Depth::Values).await?);
+            lookups.extend(self.site.look_up(batch, self.depth).await?);
         }
 
         let mut differences = Findings::new();
         for (lookup, record) in lookups.into_iter().zip(records) {
             let (key, row, mut columns) = match lookup {
-                Lookup::Upsert { key, row, differing } => (key, row, differing),
+                Lookup::Upsert { key, row, differing, .. } => (key, row, differing),
                 Lookup::Unreadable(cause) => {
                     return Err(Error::Fatal(format!("the sink rejects a row: {cause}")));
                 }
@@ -125,7 +216,7 @@ impl Comparison<'_> {
             row.iter().for_each(|row| self.census.confirm(row));
 
             let kind = if row.is_some() { DifferenceKind::Changed } else { DifferenceKind::Missing };
-            if row.is_none() || !columns.is_empty() {
+            if row.is_none() || !columns.is_empty() || takes_all {
                 differences.insert(key.clone(), (Difference { kind, key, columns }, record));
             }
         }
@@ -133,14 +224,14 @@ impl Comparison<'_> {
         Ok(differences)
     }
 
-    async fn recheck(&mut self, mut suspects: Vec<SinkRecord>) -> Result<()> {
+    pub async fn recheck(&mut self, mut suspects: Vec<SinkRecord>) -> Result<()> {
         for _ in 0..ROUNDS {
             if suspects.is_empty() {
                 break;
             }
-            self.await_changes().await?;
+            await_changes(self.site, self.source).await?;
 
-            let mut wrong = self.compare(suspects).await?;
+            let mut wrong = self.compare(suspects, false).await?;
             suspects = self.excuse_changed(&mut wrong).await?;
             if self.is_polling {
                 wrong = self.keep_unchanged(wrong).await?;
@@ -149,7 +240,6 @@ impl Comparison<'_> {
         }
 
         self.report.busy += suspects.len() as u64;
-        self.ranges.clear();
         Ok(())
     }
 
@@ -162,7 +252,7 @@ impl Comparison<'_> {
             let mut cursor = range.clone();
             for _ in 0..REREAD_RANGES_MAX {
                 let page = self.source.read_range(cursor.as_deref()).await?;
-                for (key, (difference, now)) in self.compare(page.rows).await? {
+                for (key, (difference, now)) in self.compare(page.rows, false).await? {
                     if wrong.remove(&key).is_some_and(|(_, then)| then.record.value == now.record.value) {
                         unchanged.insert(key, (difference, now));
                     }
@@ -180,10 +270,10 @@ impl Comparison<'_> {
     }
 
     /// Removes the keys that have had a record since the mark, and returns the last record of those that still exist.
-    async fn excuse_changed(&mut self, wrong: &mut Findings) -> Result<Vec<SinkRecord>> {
+    pub async fn excuse_changed(&mut self, wrong: &mut Findings) -> Result<Vec<SinkRecord>> {
         let ends = read_ends(self.site).await?;
         self.site.seek(between(&self.mark, &ends));
-        self.mark = ends;
+        let from = std::mem::replace(&mut self.mark, ends);
         if wrong.is_empty() || Bug::BlameChangedRow.is_active() {
             return Ok(Vec::new());
         }
@@ -193,8 +283,13 @@ impl Comparison<'_> {
             let lookups = self.site.look_up(&batch.records, Depth::Keys).await?;
             for (lookup, record) in lookups.into_iter().zip(batch.records) {
                 match lookup {
-                    Lookup::Upsert { key, .. } if wrong.contains_key(&key) => {
-                        drop(newer.insert(key, Some(record)))
+                    Lookup::Upsert { key, unavailable, .. } if let Some((found, _)) = wrong.get(&key) => {
+                        let lacks = |field: &String| {
+                            found.kind == DifferenceKind::Missing
+                                || found.columns.iter().any(|column| column.eq_ignore_ascii_case(field))
+                        };
+                        self.has_unavailable |= unavailable.iter().any(lacks);
+                        newer.insert(key, Some(record));
                     }
                     Lookup::Delete { key, .. } if wrong.contains_key(&key) => drop(newer.insert(key, None)),
                     Lookup::Truncate => {
@@ -205,50 +300,36 @@ impl Comparison<'_> {
             }
         }
 
+        // A record that nobody has seen may be the newer one.
+        let is_unread =
+            |(partition, span): (&_, &std::ops::Range<i64>)| span.start > offset_of(&from, partition);
+        if self.site.bounds().await?.iter().any(is_unread) {
+            return Err(Error::Retriable("records of the topic have expired meanwhile".to_owned()));
+        }
+
         wrong.retain(|key, _| !newer.contains_key(key));
         Ok(newer.into_values().flatten().collect())
     }
 
-    async fn await_changes(&mut self) -> Result<()> {
-        let began = Instant::now();
-        while !self.source.is_published().await? {
-            if began.elapsed() >= PATIENCE {
-                return Err(Error::Retriable(
-                    "the source connector has not caught up with its database".to_owned(),
-                ));
-            }
-            sleep(POLL_INTERVAL).await;
-        }
-        await_sink(self.site, 0).await
-    }
-
     /// The wait lets the deletes arrive that the source has had before it was read.
-    async fn find_extra_rows(&mut self) -> Result<()> {
-        self.await_changes().await?;
-        let surplus = self.census.sweep(self.site, &[]).await?;
+    pub async fn find_extra_rows(&mut self) -> Result<Surplus> {
+        let ranges = self.read_ranges();
+        if !ranges.is_empty() {
+            await_changes(self.site, self.source).await?;
+        }
+        let surplus = self.census.sweep(self.site, &ranges, &[]).await?;
 
         self.report.extra = surplus.rows;
         self.report.foreign = surplus.foreign;
-        if surplus.rows > 0 {
-            let mut doubts = self.census.doubts(&surplus);
-            doubts.extend((self.report.rows == 0).then_some(Doubt::EmptyTable));
-            self.report.reasons =
-                doubts.iter().filter(|one| one.is_grave()).map(ToString::to_string).collect();
-            self.report.warning = doubts
-                .iter()
-                .find(|one| **one == Doubt::UnknownRows)
-                .map(|doubt| format!("check that no application has added the extra rows, because {doubt}"));
-        }
-        if self.is_archive && surplus.archived == surplus.rows {
-            return Ok(());
-        }
-
-        let extra = |key| Difference { kind: DifferenceKind::Extra, key, columns: Vec::new() };
-        self.report.differences.extend(surplus.sample.into_iter().map(extra));
-        Ok(())
+        Ok(surplus)
     }
 
-    fn count(&mut self, mut difference: Difference) {
+    pub fn list_extra_rows(&mut self, surplus: Surplus) {
+        let extra = |key| Difference { kind: DifferenceKind::Extra, key, columns: Vec::new() };
+        self.report.differences.extend(surplus.sample.into_iter().map(extra));
+    }
+
+    pub fn count(&mut self, mut difference: Difference) {
         let Verification { missing, changed, differences, .. } = &mut self.report;
         let count = if difference.kind == DifferenceKind::Missing { missing } else { changed };
 
@@ -259,4 +340,18 @@ impl Comparison<'_> {
             differences.push(difference);
         }
     }
+}
+
+/// Returns once the sink has committed each change that the last read of the source has seen.
+pub async fn await_changes(site: &mut dyn Site, source: &mut dyn SourceRows) -> Result<()> {
+    let began = Instant::now();
+    while !source.is_published().await? {
+        if began.elapsed() >= PATIENCE {
+            return Err(Error::Retriable(
+                "the source connector has not caught up with its database".to_owned(),
+            ));
+        }
+        sleep(POLL_INTERVAL).await;
+    }
+    await_sink(site, 0).await
 }

@@ -1,0 +1,30 @@
+//! Events after which a copy may differ from its source (docs/internals/resync.md).
+
+use serde::{Deserialize, Serialize};
+
+/// It decides what a repair may do unasked.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum DriftKind {
+    /// Rows have changed without records.
+    Values,
+    /// The log shows a `TRUNCATE` or a new key, so that old keys have ended.
+    Removal,
+    /// Like a removal, but it can come with each transaction.
+    Cascade,
+    /// The sink has missed or repeated records, which may include deletes.
+    Gap,
+    /// Rows have gone in a way after which the copy may be their archive, as with a dropped partition.
+    HiddenRemoval,
+    /// The database or the table may have been rewound or replaced.
+    OtherDatabase,
+    /// The settings make the copy keep deleted rows. That calls for no repair, but outlasts those settings.
+    Archive,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Drift {
+    /// The [name of the table](crate::SourceTable::name) in a source, and the Kafka topic in a sink.
+    pub scope: String,
+    pub kind: DriftKind,
+    pub cause: String,
+}

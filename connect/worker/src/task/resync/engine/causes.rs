@@ -1,0 +1,46 @@
+//! Decides from the recorded drifts what a repair may do unasked. It does no I/O.
+
+use super::Doubt;
+use klamm_connect_api::DriftKind;
+use serde::{Deserialize, Serialize};
+
+/// The last drift of its kind in a table or a topic.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Cause {
+    /// Each event has a new one.
+    pub id: String,
+    pub kind: DriftKind,
+    pub text: String,
+    pub topic: String,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Standing {
+    pub doubts: Vec<Doubt>,
+    /// Deletes, a cascade or a `TRUNCATE` are in the source's log, and have not reached the copy.
+    pub explains_extra_rows: bool,
+    pub may_be_empty: bool,
+}
+
+impl Standing {
+    /// `open` are the causes that no repair of the copy has served. One that is still an archive has that doubt.
+    pub fn of<'a>(open: impl IntoIterator<Item = &'a Cause>, is_archive: bool) -> Self {
+        let mut standing = Self::default();
+        for Cause { kind, text, .. } in open {
+            match kind {
+                DriftKind::Values => {}
+                DriftKind::Archive if is_archive => {}
+                DriftKind::Gap => standing.explains_extra_rows = true,
+                DriftKind::Removal | DriftKind::Cascade => {
+                    standing.explains_extra_rows = true;
+                    standing.may_be_empty = true;
+                }
+                DriftKind::HiddenRemoval | DriftKind::Archive => {
+                    standing.doubts.push(Doubt::HiddenRemoval(text.clone()));
+                }
+                DriftKind::OtherDatabase => standing.doubts.push(Doubt::Rewound),
+            }
+        }
+        standing
+    }
+}
