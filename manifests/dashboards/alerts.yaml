@@ -334,7 +334,7 @@ groups:
     annotations:
       summary: "A connector changes values"
       description: "The records arrive, but some of their values differ from the source."
-      runbook: "`klamm doctor` and the console show the fields, the cause and the remedy. A restart of the task clears the alert."
+      runbook: "`klamm doctor` and the console show the fields, the cause and the remedy. `klamm connect accept NAME` clears the alert."
   - alert: KlammConnectorDroppingRecords
     expr: "(klamm_health{check=\"connector-dropping-records\",severity=\"warning\"} or last_over_time(klamm_health{check=\"connector-dropping-records\",severity=\"warning\"}[130s]) and on (job, instance) up == 0) == 1"
     for: 5m
@@ -658,7 +658,7 @@ groups:
     annotations:
       summary: "Values do not fit the columns of a table"
       description: "Sums and filters on these columns give wrong results."
-      runbook: "`klamm doctor` and the console show the fields, the cause and the remedy. A restart of the task clears the alert."
+      runbook: "`klamm doctor` and the console show the fields, the cause and the remedy. `klamm connect accept NAME` clears the alert."
   - alert: KlammTableDroppingRecords
     expr: "(klamm_health{check=\"table-dropping-records\",severity=\"warning\"} or last_over_time(klamm_health{check=\"table-dropping-records\",severity=\"warning\"}[130s]) and on (job, instance) up == 0) == 1"
     for: 5m

@@ -126,7 +126,7 @@ pub trait SinkTask: Send {
 
     /// True if the destination has one row for each key.
     fn replaces_rows(&self) -> bool {
-        false
+        self.deletes_rows()
     }
 
     /// True if a tombstone deletes a row, so that the destination is meant to have only the rows of its source.

@@ -148,12 +148,12 @@ async fn describe(
         output::line("")?;
         output::rows(format, &configs::HEADERS[..2 + usize::from(with_defaults)], &settings)?;
     }
-    output::line("")?;
-    output::rows_in_colour(format, &DETAILS, &details, |index| colour(&topic.partitions[index..=index]))?;
     if let Some(durability) = durability {
         output::line("")?;
         output::line(format_args!("Durability: {durability}"))?;
     }
+    output::line("")?;
+    output::rows_in_colour(format, &DETAILS, &details, |index| colour(&topic.partitions[index..=index]))?;
     Ok(None)
 }
 

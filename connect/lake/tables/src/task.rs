@@ -459,10 +459,6 @@ impl SinkTask for TableTask {
         Some(self)
     }
 
-    fn replaces_rows(&self) -> bool {
-        self.deletes_rows()
-    }
-
     fn deletes_rows(&self) -> bool {
         self.writer.as_ref().map_or(self.config.upserts == Some(true), |writer| writer.progress.upserts)
     }

@@ -122,12 +122,12 @@ impl Sink<'_> {
             self.consumer.deletes_rows = self.task.lock().await.deletes_rows();
             self.consumer.is_copy = self.task.lock().await.replaces_rows();
             let (told, reading) = self.consumer.find_starts(&stored).await?;
-            if self.consumer.is_copy {
+            if self.has_repairs() {
                 let starts =
                     told.iter().map(|(partition, start)| (partition.clone(), start.at.offset)).collect();
                 review_start(run, self.resolved, &**self.task.lock().await, &starts);
             }
-            store_of_sink(run, self.consumer.is_copy).await?;
+            store_of_sink(run, self.has_repairs()).await?;
 
             retry!(run, CONNECTOR, async { self.task.lock().await.resume(&told).await })?;
             self.consumed = self.consumer.seek(&reading).await?;
@@ -142,6 +142,10 @@ impl Sink<'_> {
         }
         self.consumed.clear();
         end.break_value().map_or(Ok(()), Err)
+    }
+
+    fn has_repairs(&self) -> bool {
+        self.consumer.is_copy && self.resolved.plugin.keeps_copies()
     }
 
     async fn consume_and_resync(&mut self, partitions: &[TopicPartition]) -> Result<Flow> {
@@ -265,7 +269,7 @@ impl Sink<'_> {
         if !skipped_rows.is_empty() && self.resolved.plugin.keeps_copies() {
             retry!(self.run, BROKERS, store_rejections(self.run, &skipped_rows))?;
         }
-        store_of_sink(self.run, self.consumer.is_copy).await?;
+        store_of_sink(self.run, self.has_repairs()).await?;
         retry!(self.run, BROKERS, self.remarks.save_news())?;
 
         for part in raw[..count].chunk_by(|one, next| one.origin.partition == next.origin.partition) {

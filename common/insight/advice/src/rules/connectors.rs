@@ -6,8 +6,8 @@ use crate::{
     connect::describe_misfits,
 };
 
-const AFTER_MISFITS: &str = "`klamm doctor` and the console show the fields, the cause and the remedy. A restart of \
-                             the task clears the alert.";
+const AFTER_MISFITS: &str = "`klamm doctor` and the console show the fields, the cause and the remedy. \
+                             `klamm connect accept NAME` clears the alert.";
 const AFTER_NOTICE: &str = "`klamm doctor` and the console show the problem and its remedy.";
 
 pub(super) const RULES: &[Rule] = &[
@@ -259,7 +259,7 @@ fn changing(check: &mut Check<'_>, of_tables: bool) {
     report_notices(check, of_tables, "changes values", |tasks| {
         let mut notices = describe_misfits(tasks);
         for notice in &mut notices {
-            notice.remedy += " A restart of the task clears this check.";
+            notice.remedy += " `klamm connect accept NAME` clears this check.";
         }
         notices
     });

@@ -9,7 +9,7 @@ use super::{
 };
 use crate::worker::now_ms;
 use klamm_connect_api::{DriftKind, Error, Result, keys};
-use klamm_connect_state::Target;
+use klamm_connect_state::{State, Status};
 use klamm_connect_transforms::Course;
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -140,7 +140,10 @@ impl<'a> Upkeeper<'a> {
             );
             self.keeper.show_repair(subject(copy, "stalled"), Some((problem, remedy)));
         }
-        is_due && worker.configs.read().target(&copy.source) == Target::Started
+
+        // A repair would wait for its source, and all other work of the task with it.
+        let is_working = |(_, status): (_, &Status)| status.state == State::Running && status.trace.is_none();
+        is_due && worker.statuses.read().running_tasks(&copy.source).any(is_working)
     }
 
     async fn repair(&mut self, copy: &Place, topic: &str, causes: &[Cause]) -> Result<()> {
