@@ -90,10 +90,13 @@ def test_the_commands_of_the_guide(tmp_path, cluster, shop):
     worker = shop.start(tmp_path / "worker", cluster)
     shop.change_silently("delete from orders where id = 1; update orders set price = 0 where id = 2")
 
+    def words(text):
+        return " ".join(re.sub(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ", "SOME-TIME", text).split())
+
     steps = re.findall(r"^\$ klamm connect (.*)\n((?:[^$`].*\n)*)", GUIDE.read_text(), re.MULTILINE)
-    for (line, shown), code, rows in zip(steps, [1, 0, 0, 0], [100, 100, 99, 99], strict=True):
+    for (line, shown), code, rows in zip(steps, [1, 0, 0, 0, 0, 0], [100, 100, 99, 99, 99, 99], strict=True):
         printed = connect(worker, *shlex.split(line, comments=True), code=code)
-        assert " ".join(shown.split()) in " ".join(printed.split())
+        assert words(shown) in words(printed)
         assert len(shop.lake.read()) == rows
 
     assert "no table order " in connect(worker, "resync", "shop", "order", "--execute", code=1)

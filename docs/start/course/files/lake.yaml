@@ -9,9 +9,8 @@ spec:
     database.user: shop
     database.password: shop
     database.include.list: shop
-    topic.prefix: db               # the topics are db.shop.TABLE
-    skipped.operations: none       # also send TRUNCATE
-    klamm.reread.on.alter: "true"  # a new snapshot if ALTER TABLE changes rows
+    topic.prefix: db          # the topics are db.shop.TABLE
+    skipped.operations: none  # also send TRUNCATE
 ---
 apiVersion: klamm.dev/v1alpha1
 kind: Connector
