@@ -5,6 +5,8 @@ use serde::{Deserialize, Serialize};
 /// It decides what a repair may do unasked.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum DriftKind {
+    /// The table has other columns, of which a sink learns only from a row. That calls for no comparison.
+    Schema,
     /// Rows have changed without records.
     Values,
     /// The log shows a `TRUNCATE` or a new key, so that old keys have ended.

@@ -37,8 +37,11 @@ pub fn report_columns(
             ColumnChange::Filled => "was added with values that differ from the default in its schema",
             ColumnChange::Converted => "was converted, or has an enum value that was renamed",
             ColumnChange::Rekeyed => "has joined or left the key",
-            // Sinks see these, and report what they cannot follow.
-            ColumnChange::Renamed { .. } | ColumnChange::Declared => continue,
+            // Sinks see these in any row, and report what they cannot follow.
+            ColumnChange::Renamed { .. } | ColumnChange::Declared => {
+                report_schema(remarks, table);
+                continue;
+            }
         };
         let is_rekeyed = *change == ColumnChange::Rekeyed;
         report_drift(
@@ -50,10 +53,14 @@ pub fn report_columns(
             format!(
                 "copies of {table} may differ, because ALTER TABLE writes no change events: `{column}` {cause}"
             ),
-            "That sends all rows to all consumers of its topic again.",
+            "",
         );
     }
     Ok(())
+}
+
+pub(crate) fn report_schema(remarks: &Remarks, table: &TableName) {
+    remarks.suspect(&table.to_string(), DriftKind::Schema, format!("{table} has other columns"));
 }
 
 /// For a table that has taken the name of another. The copies may be the last place that has the former rows.
@@ -125,7 +132,10 @@ pub fn report_drift(
     problem: String,
     advice: &str,
 ) {
-    let remedy =
-        format!("Repair the copies with `klamm connect resync {} {table}`. {advice}", config.connector());
-    remarks.record_drift(table, kind, subject, problem, remedy);
+    let source = config.connector();
+    let remedy = format!(
+        "`klamm connect repair {source} {table}` repairs its copies by their keys, and `klamm connect resync {source} \
+         {table}` sends all rows to all consumers. {advice}"
+    );
+    remarks.record_drift(table, kind, subject, problem, remedy.trim_end());
 }

@@ -30,11 +30,20 @@ pub struct Resyncs {
     pub events: Vec<SnapshotEvent>,
     /// Those of the last listing.
     pub tables: Vec<SourceTable>,
+    columns: HashMap<TableName, Vec<String>>,
 }
 
 impl Resyncs {
     pub fn new(config: Arc<Config>, remarks: Remarks, restart: Option<Restart>) -> Self {
-        Self { config, remarks, restart, requests: BTreeMap::new(), events: Vec::new(), tables: Vec::new() }
+        Self {
+            config,
+            remarks,
+            restart,
+            requests: BTreeMap::new(),
+            events: Vec::new(),
+            tables: Vec::new(),
+            columns: HashMap::new(),
+        }
     }
 
     /// With `adopts_tables`, the tables have had their snapshot, as from Debezium.
@@ -51,6 +60,11 @@ impl Resyncs {
         let mut listed = Vec::new();
         for mut table in tables {
             table.is_streamed_whole &= self.restart.is_none();
+            let before = self.columns.insert(table.name.clone(), table.columns.clone()).unwrap_or_default();
+            if !before.is_empty() && !table.columns.iter().all(|column| before.contains(column)) {
+                alterations::report_schema(&self.remarks, &table.name);
+            }
+
             let is_wanted = !adopts_tables && self.config.wants_snapshot(&table.name)?;
             let demand = match self.decide(&table, known.remove(&table.name), is_wanted)? {
                 Demand::Snapshot if self.config.is_routed(&table.name)? => Demand::Outbox,

@@ -23,7 +23,8 @@ use tokio::time::Instant;
 
 const PERIOD: Duration = Duration::from_secs(60);
 const PERIODS: usize = 10;
-/// Nothing brings expired records back, so they stay in the status for a fixed time after the last gap.
+/// Nothing brings expired records back, so they stay in the status for a fixed time after the last gap, unless a
+/// copy is repaired.
 const GAP_SHOWN: Duration = Duration::from_secs(3600);
 
 // A status must fit into one record of the status topic.
@@ -39,7 +40,8 @@ pub struct Ledger {
     periods: VecDeque<Period>,
     rejected_in_a_row: u64,
     rejection: String,
-    expiry: Option<Expiry>,
+    /// By topic.
+    expiries: BTreeMap<Arc<str>, Expiry>,
     secrets: Secrets,
 }
 
@@ -100,12 +102,29 @@ impl Ledger {
             let offsets = gap.end.abs_diff(gap.start);
             *self.totals.expired.entry(topic.clone()).or_default() += offsets;
 
-            self.expiry = Some(Expiry {
-                offsets: self.recent_expiry().map_or(0, |earlier| earlier.offsets) + offsets,
+            self.expiries.retain(|_, expiry| expiry.at.elapsed() < GAP_SHOWN);
+            let expiry = Expiry {
+                offsets: self.expiries.get(topic).map_or(0, |earlier| earlier.offsets) + offsets,
                 last_gap: format!("offsets {} to {} of {topic}-{index}", gap.start, gap.end - 1),
                 at: Instant::now(),
-            });
+            };
+            self.expiries.insert(topic.clone(), expiry);
         }
+    }
+
+    pub fn forget_expiry(&mut self, topic: &str) {
+        self.expiries.remove(topic);
+    }
+
+    /// Returns false if it has followed this acceptance before. That of a copy's notice includes its expired records.
+    fn accept(&mut self, number: u64, text: &str) -> bool {
+        let remarks = &self.remarks;
+        let noticed =
+            Vec::from_iter(self.expiries.keys().filter(|topic| remarks.find_drift(topic).is_some()).cloned());
+        let is_new = remarks.accept(number, text);
+
+        self.expiries.retain(|topic, _| !noticed.contains(topic) || remarks.find_drift(topic).is_some());
+        is_new
     }
 
     pub fn totals(&self) -> &Totals {
@@ -122,7 +141,7 @@ impl Ledger {
 
     pub fn balance(&self) -> Losses {
         let rejected = self.periods.iter().map(|period| period.rejected).sum();
-        let expiry = self.recent_expiry();
+        let expiries = self.expiries.values().filter(|expiry| expiry.at.elapsed() < GAP_SHOWN);
         let Remarked { damage: Damage { misfits, remedies, incidents, .. }, notices, .. } =
             self.remarks.read();
 
@@ -159,8 +178,8 @@ impl Ledger {
             rejected,
             rejected_in_a_row: self.rejected_in_a_row,
             rejection: (rejected > 0).then(|| self.rejection.clone()),
-            expired: expiry.map_or(0, |expiry| expiry.offsets),
-            gap: expiry.map(|expiry| expiry.last_gap.clone()),
+            expired: expiries.clone().map(|expiry| expiry.offsets).sum(),
+            gap: expiries.max_by_key(|expiry| expiry.at).map(|expiry| expiry.last_gap.clone()),
             rejections: rejections.collect(),
             misfits: misfits.collect(),
             notices: notices.into_iter().take(NOTICES_MAX).chain(omitted).collect(),
@@ -177,10 +196,6 @@ impl Ledger {
         let mut shown = self.secrets.hide_known(text);
         shown.truncate(shown.floor_char_boundary(TEXT_BYTES_MAX));
         shown
-    }
-
-    fn recent_expiry(&self) -> Option<&Expiry> {
-        self.expiry.as_ref().filter(|expiry| expiry.at.elapsed() < GAP_SHOWN)
     }
 
     fn period(&mut self) -> &mut Period {

@@ -95,15 +95,14 @@ impl Run {
         for round in (0..ROUNDS_PER_SAVE).cycle() {
             sleep(notes::REFRESH_INTERVAL).await;
 
-            let remarks = self.remarks();
             let accepted = acceptances(&self.worker, &self.job.connector);
             let is_changed =
-                accepted.iter().filter(|(number, text)| remarks.accept(*number, text)).count() > 0;
+                accepted.iter().filter(|(number, text)| self.ledger.lock().accept(*number, text)).count() > 0;
             if is_changed {
                 self.publish_losses();
             }
             if is_changed || round == ROUNDS_PER_SAVE - 1 {
-                let _ = remarks.save().await; // a later round tries again
+                let _ = self.remarks().save().await; // a later round tries again
             }
         }
     }

@@ -141,6 +141,10 @@ pub async fn page(visit: Visit) -> Answer {
     let actions = html! {
         @if is_halted { (act("Resume", "resume", "")) } @else { (act("Pause", "pause", "")) }
         (act("Restart all", "restart", ""))
+        @if worker.shows_details && status.losses().any(|one| !one.notices.is_empty() || !one.misfits.is_empty()) {
+            @let question = "Clear the notices of past events and the counts of changed values? This repairs nothing.";
+            (ui::action(&visit, "Accept notices", &visit.path, &[("do", "accept"), ("pool", &pool_field)], question))
+        }
         @if worker.shows_details && visit.may_change() {
             a.button href=(address(&visit, &visit.name, pool, "/edit")) { "Edit" }
             (deletion(&visit, pool, &info))
@@ -266,6 +270,7 @@ pub async fn act(visit: Visit) -> Answer<Redirect> {
         ("restart", None) => client.restart(&visit.name, false).await,
         ("pause", None) => client.set_target(&visit.name, Target::Paused).await,
         ("resume", None) => client.set_target(&visit.name, Target::Running).await,
+        ("accept", None) => client.accept(&visit.name, &Default::default()).await.map(drop),
         ("verify" | "resync" | "delete-rows" | "keep-rows", None) => copies::act(&visit, client).await,
         ("delete", None) => return delete(&visit, &worker).await,
         _ => {

@@ -9,7 +9,7 @@ use crate::{
     mapping::{self, JAVA, LEGACY, mark_of},
     time::now_ms,
 };
-use klamm_connect_api::{Context, Notes, Position, Result};
+use klamm_connect_api::{Context, DriftKind, Notes, Position, Remarks, Result};
 use klamm_connect_core::{
     Data, Record, Settings, Struct, Value,
     evolution::{Backfill, ColumnChange},
@@ -88,7 +88,7 @@ impl Contract {
     /// Describes the columns, and names those that a schema change has set in the rows up to `cursor`.
     pub async fn describe(
         &self,
-        remarks: &klamm_connect_api::Remarks,
+        remarks: &Remarks,
         connection: &mut Connection,
         scan: &Scan,
         cursor: Cursor,
@@ -105,10 +105,19 @@ impl Contract {
         let wary = old.next(&scan.columns, oid.clone(), !self.is_legacy, now_ms);
         let mut new = old.next(&scan.columns, oid, false, now_ms);
 
-        // This doubt is worth a comparison, but no notice.
+        // These are worth a repair, but no notice.
+        let names = |known: &KnownColumns| {
+            Vec::from_iter(known.description.columns.iter().map(|one| one.name.clone()))
+        };
         if wary.description.columns != new.description.columns {
             let cause = format!("a schema change may have converted values of {}", scan.input);
-            remarks.suspect(&scan.input.name(), klamm_connect_api::DriftKind::Values, cause);
+            remarks.suspect(&scan.input.name(), DriftKind::Values, cause);
+        } else if names(&old) != names(&new) {
+            remarks.suspect(
+                &scan.input.name(),
+                DriftKind::Schema,
+                format!("{} has other columns", scan.input),
+            );
         }
 
         for (index, column) in new.description.columns.iter_mut().enumerate() {

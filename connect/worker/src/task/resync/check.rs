@@ -41,7 +41,10 @@ impl CopyKeeper<'_> {
         let Ok(_turn) = self.run.worker.resyncs.verifications.try_acquire() else { return Ok(()) };
 
         let mandate = |consent| {
-            (Mandate { consent: Some(consent), follows_schema: true }, "it was requested".to_owned())
+            (
+                Mandate { consent: Some(consent), follows_schema: true, compares: true },
+                "it was requested".to_owned(),
+            )
         };
         let order = Order {
             id: &request.id,
@@ -116,6 +119,11 @@ impl CopyKeeper<'_> {
             None => engine::verify(&mut site, &mut rows, &scope, &ignored).await.map(|one| (one, Vec::new())),
         };
         let (report, doubts) = found.map_err(not_skipped)?;
+        if order.repair.as_ref().is_some_and(|(mandate, _)| !mandate.compares) {
+            let schemas = Vec::from_iter(causes.into_iter().filter(|cause| cause.kind == DriftKind::Schema));
+            self.store(copy, Note::Repair(board.serve(copy, order.topic, &schemas).into())).await?;
+            return Ok(report);
+        }
 
         let cost = Cost {
             ended_ms: now_ms(),

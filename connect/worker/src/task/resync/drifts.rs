@@ -173,7 +173,7 @@ impl<'a> DriftKeeper<'a> {
                     if !is_repaired {
                         self.report_cascade(&place, &cause, &topic, sinks.has_manual_copy(&topic, table));
                     }
-                } else if is_repaired && kind != DriftKind::Archive {
+                } else if is_repaired && !matches!(kind, DriftKind::Schema | DriftKind::Archive) {
                     handed_over.push(scope.clone());
                 }
                 all.push((place, note(self.run, kind, &cause, &topic)));

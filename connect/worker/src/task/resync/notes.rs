@@ -179,6 +179,7 @@ impl Note {
             Self::Rejection(_) => "rejection",
             Self::Writer => "writer",
             Self::Drift(cause) => match cause.kind {
+                DriftKind::Schema => "drift of schema",
                 DriftKind::Values => "drift of values",
                 DriftKind::Removal => "drift by removal",
                 DriftKind::Cascade => "drift by cascade",
@@ -260,6 +261,16 @@ impl Board {
         let last = self.repairs.get(copy);
         self.causes(copy, topic)
             .filter(move |cause| last.is_none_or(|last| !last.upkeep.served.contains(&cause.id)))
+    }
+
+    /// Returns the state of a copy in which these causes are served too.
+    pub fn serve(&self, copy: &Place, topic: &str, causes: &[Cause]) -> Repair {
+        let mut state = self.repairs.get(copy).cloned().unwrap_or_default();
+
+        state.upkeep.served.retain(|id| self.causes(copy, topic).any(|cause| cause.id == *id));
+        state.upkeep.served.extend(causes.iter().map(|cause| cause.id.clone()));
+        topic.clone_into(&mut state.upkeep.topic);
+        state
     }
 
     /// The copies that a sink has made of a topic, as far as they have had a repair.

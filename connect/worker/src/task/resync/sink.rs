@@ -150,7 +150,11 @@ impl<'a> CopyKeeper<'a> {
                 let Some(is_first) = self.topics.get(&upkeep.topic) else { continue };
                 let is_skipped =
                     upkeep.report.as_ref().is_some_and(|last| last.state == VerifyState::Skipped);
-                if !is_skipped && !upkeep.is_rewound && !board.has_open_gap(sink, &upkeep.topic) {
+                if upkeep.cost.ended_ms > 0
+                    && !is_skipped
+                    && !upkeep.is_rewound
+                    && !board.has_open_gap(sink, &upkeep.topic)
+                {
                     clean.insert((upkeep.topic.clone(), upkeep.cost.ended_ms.to_string()));
                 }
                 if *is_first {
@@ -356,6 +360,10 @@ impl<'a> CopyKeeper<'a> {
         });
         repair.upkeep.served.extend(doubts.map(|cause| cause.id));
         (repair.upkeep.is_rewound, repair.upkeep.waiting_since) = (false, None);
+        if repair.report.deleted > 0 {
+            repair.upkeep.topic.clone_from(topic);
+            repair.upkeep.passed = proof.from.values().copied().collect();
+        }
 
         // All live rows are right now. Rows that wait have their own notice.
         self.clear_notices(topic).await.map(|()| true)
@@ -402,7 +410,8 @@ impl<'a> CopyKeeper<'a> {
         let board = notes::read(&self.run.worker);
         let last = board.repairs.get(copy).cloned().unwrap_or_default();
         let is_archive = doubts.iter().any(|doubt| matches!(doubt, Doubt::Archive(_)));
-        doubts.extend(Standing::of(board.open_causes(copy, topic), is_archive).doubts);
+        let standing = Standing::of(board.open_causes(copy, topic), is_archive);
+        doubts.extend(standing.doubts);
         doubts
             .extend((last.upkeep.is_rewound && !doubts.contains(&Doubt::Rewound)).then_some(Doubt::Rewound));
         if board.snapshots.get(&copy.in_sink("")).is_some_and(|snapshot| snapshot.database != last.database) {
@@ -423,6 +432,7 @@ impl<'a> CopyKeeper<'a> {
             copies(&mut *self.task.lock().await)?.has_sole_writer(&course.topic, &name, false).await?;
         let scope = Scope {
             is_sole_writer,
+            may_be_empty: standing.may_be_empty,
             topic: topic.into(),
             writer: writer.clone(),
             former_writers: former_writers.clone(),
@@ -464,6 +474,7 @@ impl<'a> CopyKeeper<'a> {
         copies(&mut *self.task.lock().await)?.clear_notices(&routed).await?;
 
         self.resolved.context.remarks.clear_drift(topic);
+        self.run.ledger.lock().forget_expiry(topic);
         self.run.publish_losses();
         self.resolved.context.remarks.save_news().await
     }

@@ -150,12 +150,13 @@ impl<'a> Upkeeper<'a> {
         let keeper = self.keeper;
         let texts = Vec::from_iter(causes.iter().map(|cause| cause.text.as_str())).join(", and ");
         let follows_schema = causes.iter().any(|cause| cause.kind != DriftKind::Cascade);
+        let compares = causes.iter().any(|cause| cause.kind != DriftKind::Schema);
         let id = notes::new_id(&keeper.run.worker);
         let order = Order {
             id: &id,
             topic,
             rate: None,
-            repair: Some((Mandate { consent: None, follows_schema }, texts.clone())),
+            repair: Some((Mandate { consent: None, follows_schema, compares }, texts.clone())),
         };
 
         // A snapshot that begins meanwhile may come from another database.
@@ -207,11 +208,12 @@ impl<'a> Upkeeper<'a> {
         texts: &str,
     ) -> Result<()> {
         let keeper = self.keeper;
-        let mut state = notes::read(&keeper.run.worker).repairs.get(copy).cloned().unwrap_or_default();
+        let mut state = notes::read(&keeper.run.worker).serve(copy, order.topic, causes);
 
         // The source has its own notice for the obstacles that it knows.
         let remarks = &keeper.resolved.context.remarks;
-        if Course::of(&keeper.resolved.settings, order.topic).is_ok()
+        if causes.iter().any(|cause| cause.kind != DriftKind::Schema)
+            && Course::of(&keeper.resolved.settings, order.topic).is_ok()
             && keeper.describe(order.topic).await.is_err()
         {
             let problem =
@@ -231,10 +233,6 @@ impl<'a> Upkeeper<'a> {
         state.has_kept_rows |= has(DriftKind::HiddenRemoval);
         state.upkeep.is_rewound |= has(DriftKind::OtherDatabase);
 
-        let board = notes::read(&keeper.run.worker);
-        state.upkeep.served.retain(|id| board.causes(copy, order.topic).any(|cause| cause.id == *id));
-        state.upkeep.served.extend(causes.iter().map(|cause| cause.id.clone()));
-        order.topic.clone_into(&mut state.upkeep.topic);
         state.upkeep.report = Some(keeper.report_error(order, error));
         keeper.store(copy, Note::Repair(state.into())).await
     }

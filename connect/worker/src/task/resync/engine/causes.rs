@@ -19,6 +19,7 @@ pub struct Standing {
     pub doubts: Vec<Doubt>,
     /// Deletes, a cascade or a `TRUNCATE` are in the source's log, and have not reached the copy.
     pub explains_extra_rows: bool,
+    /// The log shows a `TRUNCATE` or a cascade, which can well leave no row.
     pub may_be_empty: bool,
 }
 
@@ -28,7 +29,7 @@ impl Standing {
         let mut standing = Self::default();
         for Cause { kind, text, .. } in open {
             match kind {
-                DriftKind::Values => {}
+                DriftKind::Schema | DriftKind::Values => {}
                 DriftKind::Archive if is_archive => {}
                 DriftKind::Gap => standing.explains_extra_rows = true,
                 DriftKind::Removal | DriftKind::Cascade => {

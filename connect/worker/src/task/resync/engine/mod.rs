@@ -54,6 +54,8 @@ pub struct Scope {
     pub doubts: Vec<Doubt>,
     /// The copy has proof that no other source has written to it.
     pub is_sole_writer: bool,
+    /// See [`Standing::may_be_empty`].
+    pub may_be_empty: bool,
     /// The memory suffices for this number of rows.
     pub rows_max: usize,
 }

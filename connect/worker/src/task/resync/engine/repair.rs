@@ -21,6 +21,8 @@ pub struct Mandate {
     pub consent: Option<Consent>,
     /// The table may have a schema that no record has shown to the sink.
     pub follows_schema: bool,
+    /// False if that is all.
+    pub compares: bool,
 }
 
 struct Repair<'a> {
@@ -48,6 +50,9 @@ pub async fn repair(
     let mut repair = Repair { comparison, scope, consent: mandate.consent, is_rewound: false, refusal: None };
     if mandate.follows_schema {
         repair.show_schema().await?;
+    }
+    if !mandate.compares {
+        return Ok(Default::default());
     }
     while !repair.comparison.is_at_end {
         let suspects = repair.comparison.find_suspects().await?;

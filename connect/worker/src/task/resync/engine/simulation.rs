@@ -350,6 +350,7 @@ fn scope() -> Scope {
         former_writers: BTreeSet::new(),
         doubts: Vec::new(),
         is_sole_writer: false,
+        may_be_empty: false,
         rows_max: 1000,
     }
 }
@@ -435,7 +436,7 @@ async fn repair_through_kills(
     scope: &Scope,
     consent: Option<Consent>,
 ) -> Result<Verification> {
-    let mandate = Mandate { consent, follows_schema: world.lock().roll(2) == 0 };
+    let mandate = Mandate { consent, follows_schema: world.lock().roll(2) == 0, compares: true };
     world.lock().kills = 1;
     loop {
         match repair(&mut Handle(world), &mut Handle(world), scope, &[], &mandate).await {

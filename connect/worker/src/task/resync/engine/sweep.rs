@@ -31,7 +31,7 @@ pub async fn sweep_stale_rows(
     let all = [KeyRange::default()];
     let surplus = census.sweep(site, &all, &[]).await?;
     let mut doubts = census.doubts(&surplus);
-    doubts.extend(is_empty.then_some(Doubt::EmptyTable));
+    doubts.extend((is_empty && !scope.may_be_empty).then_some(Doubt::EmptyTable));
 
     let mut report = CopyResync {
         state: CopyState::Done,

@@ -67,7 +67,7 @@ pub async fn verify(
     let surplus = comparison.find_extra_rows().await?;
     if surplus.rows > 0 {
         let mut doubts = comparison.census.doubts(&surplus);
-        doubts.extend((comparison.report.rows == 0).then_some(Doubt::EmptyTable));
+        doubts.extend((comparison.report.rows == 0 && !scope.may_be_empty).then_some(Doubt::EmptyTable));
         comparison.report.reasons =
             doubts.iter().filter(|one| one.is_grave()).map(Doubt::to_string).collect();
     }
