@@ -22,10 +22,11 @@ pub struct CopyTable {
     pub applies_deletes: bool,
 }
 
-/// Tells the records of one [source](crate::SourceTable::writer) from those of any other, also in other clusters.
+/// Tells the records of one [source](crate::SourceTable::writer) from those of any other, also in other clusters. Those
+/// can have the same names and even the same cluster id, but a topic's id is random.
 #[must_use]
-pub fn writer_name(cluster: &str, topic: &str, source: Option<&str>) -> String {
-    format!("{cluster}/{topic}/{}", source.unwrap_or_default())
+pub fn writer_name(topic_id: &str, source: Option<&str>) -> String {
+    format!("{topic_id}/{}", source.unwrap_or_default())
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]

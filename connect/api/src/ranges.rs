@@ -3,11 +3,12 @@
 //! Equal hashes prove equal rows. Different ones prove nothing, because a copy can have other types, so the rows of
 //! such a range are compared one by one. The key is one integer or UUID, which all servers order alike.
 
+use klamm_connect_core::{Data, Value};
+use std::ops::RangeInclusive;
+
 /// The settings that decide how PostgreSQL prints a value.
 pub const POSTGRES_OUTPUT: &str = "SET LOCAL DateStyle = 'ISO, YMD'; SET LOCAL IntervalStyle = iso_8601; \
     SET LOCAL TimeZone = 'UTC'; SET LOCAL extra_float_digits = 3; SET LOCAL bytea_output = hex; SET LOCAL jit = off";
-
-const RANGE_ROWS: usize = 10_000;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Engine {
@@ -72,17 +73,65 @@ impl KeyRange {
     }
 }
 
-impl HashedTable {
-    /// Selects the last key of the range that begins after this one. It has no row if the table ends before.
+/// Tells from the key of a record that its row is in none of some ranges.
+#[derive(Clone, Debug)]
+pub struct KeyFilter {
+    column: String,
+    /// Sorted, and without overlaps.
+    ranges: Vec<RangeInclusive<i128>>,
+}
+
+/// Returns a number in the order of the keys.
+fn rank(key: &str) -> Option<i128> {
+    let of_uuid = || Some(u128::from_str_radix(&key.replace('-', ""), 16).ok()?.cast_signed() ^ i128::MIN);
+    if key.len() == 36 { of_uuid() } else { key.parse().ok() }
+}
+
+impl KeyFilter {
+    /// Returns `None` unless the ranges are in order.
     #[must_use]
-    pub fn last_key(&self, after: Option<String>) -> String {
+    pub fn new(column: String, ranges: &[KeyRange]) -> Option<Self> {
+        let bounds = |KeyRange { after, last }: &KeyRange| {
+            let first = after.as_deref().map_or(Some(i128::MIN), |key| rank(key)?.checked_add(1))?;
+            Some(first..=last.as_deref().map_or(Some(i128::MAX), rank)?)
+        };
+        let ranges: Vec<_> = ranges.iter().map(bounds).collect::<Option<_>>()?;
+
+        let is_sorted = ranges.iter().flat_map(|range| [range.start(), range.end()]).is_sorted();
+        is_sorted.then_some(Self { column, ranges })
+    }
+
+    /// True only if the key is that one column.
+    #[must_use]
+    pub fn excludes(&self, key: &Data) -> bool {
+        let is_alone = key.schema.as_ref().is_some_and(|schema| schema.fields().len() == 1);
+        let found = match key.value.field(&self.column).filter(|_| is_alone) {
+            Some(Value::Int16(number)) => Some((*number).into()),
+            Some(Value::Int32(number)) => Some((*number).into()),
+            // A negative one may stand for a large unsigned number.
+            Some(Value::Int64(number)) if *number >= 0 => Some((*number).into()),
+            Some(Value::String(uuid)) if uuid.len() == 36 => rank(uuid),
+            _ => None,
+        };
+
+        found.is_some_and(|key| {
+            let next = self.ranges.partition_point(|range| *range.end() < key);
+            self.ranges.get(next).is_none_or(|range| !range.contains(&key))
+        })
+    }
+}
+
+impl HashedTable {
+    /// Selects the last key of the range of so many rows after this key. It has no row if the table ends before.
+    #[must_use]
+    pub fn last_key(&self, after: Option<String>, rows: usize) -> String {
         let Self { engine, table, key, .. } = self;
         let condition = KeyRange { after, last: None }.condition(*engine, key);
 
         format!(
             "SELECT CONCAT(k) FROM (SELECT {key} AS k FROM {table} WHERE {condition} ORDER BY {key} \
              LIMIT 1 OFFSET {}) last_key",
-            RANGE_ROWS - 1
+            rows.max(1) - 1
         )
     }
 
@@ -119,4 +168,18 @@ fn mysql_cell(name: &str, kind: &str) -> String {
         _ => name.to_owned(),
     };
     format!("QUOTE(CAST({value} AS BINARY))")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn keys_are_ranked_as_the_databases_order_them() {
+        let numbers = ["-9223372036854775808", "-1", "9", "10", "18446744073709551615"];
+        let uuids = ["0", "7", "8", "f"].map(|first| format!("{first}0000000-0000-0000-0000-000000000001"));
+
+        assert!(numbers.map(|key| rank(key).unwrap()).is_sorted());
+        assert!(uuids.map(|key| rank(&key).unwrap()).is_sorted());
+    }
 }

@@ -166,6 +166,15 @@ impl Remarks {
         self.lock().remarked.notices.insert(subject.to_owned(), notice);
     }
 
+    /// Like [`Remarks::notify`], for wrong values in the copy of a topic. A new problem starts a repair.
+    pub fn notify_drift(&self, topic: &str, subject: &str, problem: String, remedy: String) {
+        let is_new = self.lock().remarked.notices.get(subject).is_none_or(|last| last.problem != problem);
+        if is_new {
+            self.suspect(topic, DriftKind::Values, problem.clone());
+        }
+        self.notify(subject, problem, remedy);
+    }
+
     pub fn withdraw(&self, subject: &str) {
         self.lock().remarked.notices.remove(subject);
     }

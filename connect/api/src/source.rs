@@ -71,6 +71,11 @@ pub trait SourceTask: Send {
         &[]
     }
 
+    /// The topic, before the transformations, also of a table that is not listed now.
+    fn topic_of(&self, _table: &str) -> Option<String> {
+        None
+    }
+
     /// Asks the task to look for DDL that its log does not show. A repair waits for that before it changes a copy.
     fn begin_review(&mut self) {}
 

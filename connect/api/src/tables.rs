@@ -81,11 +81,12 @@ pub enum SnapshotEvent {
 pub trait TableReader: Send {
     async fn list(&mut self) -> Result<Vec<SourceTable>>;
 
-    /// Returns the next rows in key order, as the records that a snapshot would send: a few thousand, or a few MiB.
-    async fn read(&mut self, table: &str, after: Option<&str>) -> Result<Page<Record>>;
+    /// Returns the next rows in key order, as the records that a snapshot would send: at most `rows`, a few
+    /// thousand, or a few MiB.
+    async fn read(&mut self, table: &str, after: Option<&str>, rows: usize) -> Result<Page<Record>>;
 
-    /// Hashes the next rows in the database. Returns `None` unless that has the same values as `read`.
-    async fn hash(&mut self, table: &str, after: Option<&str>) -> Result<Option<RangeHash>>;
+    /// Hashes so many next rows in the database. Returns `None` unless that has the same values as `read`.
+    async fn hash(&mut self, table: &str, after: Option<&str>, rows: usize) -> Result<Option<RangeHash>>;
 
     /// True once the connector's stored offset has passed every change that the last `read` saw. On an idle database
     /// this must become true within seconds.

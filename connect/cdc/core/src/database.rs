@@ -127,7 +127,12 @@ pub trait RowReader: Send {
     ) -> Result<(Chunk, Struct)>;
 
     /// See [`TableReader::hash`](klamm_connect_api::TableReader::hash).
-    async fn hash(&mut self, table: &TableName, after: Option<&str>) -> Result<Option<RangeHash>>;
+    async fn hash(
+        &mut self,
+        table: &TableName,
+        after: Option<&str>,
+        rows: usize,
+    ) -> Result<Option<RangeHash>>;
 
     /// True if each transaction that the last read saw lies before this offset.
     fn is_before(&self, offset: &Position) -> Result<bool>;

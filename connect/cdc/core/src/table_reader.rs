@@ -88,9 +88,10 @@ impl TableReader for CaptureReader {
         Ok(self.tables.iter().map(|(_, table)| table.clone()).collect())
     }
 
-    async fn read(&mut self, table: &str, after: Option<&str>) -> Result<Page<Record>> {
+    async fn read(&mut self, table: &str, after: Option<&str>, most: usize) -> Result<Page<Record>> {
         let (mut rows, name) = self.take_rows(table).await?;
-        let (mut chunk, source) = rows.read(&name, after, PAGE).await?;
+        let (mut chunk, source) =
+            rows.read(&name, after, Limits { rows: most.clamp(1, PAGE.rows), ..PAGE }).await?;
         self.rows = Some(rows);
 
         let next = chunk.cursor.take().filter(|_| !chunk.is_last);
@@ -99,9 +100,9 @@ impl TableReader for CaptureReader {
         Ok(Page { rows: self.writer.take().into_iter().map(|one| one.record).collect(), next })
     }
 
-    async fn hash(&mut self, table: &str, after: Option<&str>) -> Result<Option<RangeHash>> {
+    async fn hash(&mut self, table: &str, after: Option<&str>, most: usize) -> Result<Option<RangeHash>> {
         let (mut rows, name) = self.take_rows(table).await?;
-        let hash = rows.hash(&name, after).await?;
+        let hash = rows.hash(&name, after, most).await?;
 
         self.rows = Some(rows);
         Ok(hash)

@@ -13,7 +13,7 @@ use crate::{
     held::HeldTables,
     keyless::KeylessTables,
     lock_watch::{self, SessionSlot},
-    records::RecordWriter,
+    records::{RecordWriter, table_topic},
     resync::{Restart, Resyncs},
     settings,
     snapshot::Snapshots,
@@ -549,6 +549,11 @@ impl SourceTask for CaptureTask {
 
     fn tables(&self) -> &[SourceTable] {
         &self.resyncs.tables
+    }
+
+    fn topic_of(&self, table: &str) -> Option<String> {
+        let (namespace, table) = table.split_once('.')?;
+        Some(table_topic(&self.config, &TableName::new(namespace, table)))
     }
 
     fn begin_review(&mut self) {

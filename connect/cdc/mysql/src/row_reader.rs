@@ -90,13 +90,25 @@ impl RowReader for MySqlReader {
         Ok((chunk, source.value(&table.namespace, &table.table, &provenance)))
     }
 
-    async fn hash(&mut self, table: &TableName, after: Option<&str>) -> api::Result<Option<RangeHash>> {
+    async fn hash(
+        &mut self,
+        table: &TableName,
+        after: Option<&str>,
+        rows: usize,
+    ) -> api::Result<Option<RangeHash>> {
         let name = schema::TableName::new(&table.namespace, &table.table);
         let layout = self.layout(&name).await?;
 
         // A server can lack MD5. The read of the rows tells any other cause.
-        match snapshot::hash_range(&mut self.connection, &self.server.config, &name, &layout.table, after)
-            .await
+        match snapshot::hash_range(
+            &mut self.connection,
+            &self.server.config,
+            &name,
+            &layout.table,
+            after,
+            rows,
+        )
+        .await
         {
             Err(failure) if !failure.is_outage() => Ok(None),
             outcome => Ok(outcome?),

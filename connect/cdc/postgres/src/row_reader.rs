@@ -60,8 +60,13 @@ impl RowReader for PostgresReader {
         }
     }
 
-    async fn hash(&mut self, table: &TableName, after: Option<&str>) -> Result<Option<RangeHash>> {
-        snapshot::hash_range(&mut self.context, &mut self.tables, table, after).await
+    async fn hash(
+        &mut self,
+        table: &TableName,
+        after: Option<&str>,
+        rows: usize,
+    ) -> Result<Option<RangeHash>> {
+        snapshot::hash_range(&mut self.context, &mut self.tables, table, after, rows).await
     }
 
     fn is_before(&self, offset: &Position) -> Result<bool> {

@@ -39,8 +39,8 @@ impl Finding {
 
         let problem = format!("rows of {table} may differ from their source: {}", causes.join("; "));
         let remedy = format!(
-            "Let the source send all rows again (a snapshot), or correct these columns with SQL. Then set \
-             {}={latest_ms} in this connector.",
+            "With a native source, run `klamm connect repair`. Otherwise let the source send all rows again (a \
+             snapshot), or correct these columns with SQL. Then set {}={latest_ms} in this connector.",
             REVIEWED.name
         );
         Some((problem, remedy))

@@ -23,8 +23,8 @@ pub use finding::{Difference, Finding, REVIEWED};
 pub use history::{Alteration, Arrival, History, Moment, Role, Target, Transition};
 pub use position::LogPosition;
 pub use stamp::{
-    COLUMNS_HEADER, ColumnId, Stamp, UNCHANGED_HEADER, escape, header_text, text_header, unchanged_fields,
-    unchanged_header, unescape, writer_of,
+    COLUMNS_HEADER, ColumnId, PATCH_HEADER, Stamp, UNCHANGED_HEADER, escape, header_text, text_header,
+    unchanged_fields, unchanged_header, unescape, writer_of,
 };
 pub use types::ColumnType;
 pub use unavailable::{UNAVAILABLE_TEXTS, is_unavailable};

@@ -11,6 +11,8 @@ use std::{collections::BTreeMap, fmt::Write};
 
 pub const COLUMNS_HEADER: &str = "__klamm.columns";
 pub const UNCHANGED_HEADER: &str = "__klamm.unchanged";
+/// Only in the rows of a repair, which no topic has: the fields to write. All others count as unchanged.
+pub const PATCH_HEADER: &str = "__klamm.patch";
 
 const FORMAT: &str = "v1;";
 
@@ -91,6 +93,14 @@ impl Stamp {
     /// Keeps the names of filtered columns out of the header.
     pub fn retain(&mut self, is_sent: impl Fn(&str) -> bool) {
         self.altered.retain(|name, _| is_sent(name));
+    }
+
+    /// The present name of each renamed field, with its first one.
+    pub fn renames(&self) -> impl Iterator<Item = (&str, &str)> {
+        self.altered.iter().filter_map(|(name, (id, _))| match id {
+            ColumnId::First(first) => Some((name.as_str(), first.as_str())),
+            ColumnId::Added(_) => None,
+        })
     }
 
     pub(super) fn id(&self, field: &str) -> ColumnId {

@@ -109,7 +109,7 @@ impl Evolution {
                     "A column that you have dropped from the table gets no values until you add it again.";
                 self.remarks.notify("columns", problem, format!("{first} {remedy}"));
             }
-            Some((problem, remedy)) => self.remarks.notify("columns", problem, remedy),
+            Some((problem, remedy)) => self.remarks.notify_drift(&self.topic, "columns", problem, remedy),
             None => self.remarks.withdraw("columns"),
         }
 

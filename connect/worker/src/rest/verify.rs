@@ -24,9 +24,9 @@ use serde_json::{Value, json};
 use std::collections::BTreeSet;
 
 async fn has_rows(reader: &mut dyn TableReader, table: &str) -> Result<bool, Failure> {
-    let mut page = reader.read(table, None).await?;
+    let mut page = reader.read(table, None, 1).await?;
     while page.rows.is_empty() && page.next.is_some() {
-        page = reader.read(table, page.next.as_deref()).await?;
+        page = reader.read(table, page.next.as_deref(), 1).await?;
     }
     Ok(!page.rows.is_empty())
 }

@@ -393,6 +393,17 @@ impl Pipeline {
         self.receive(record, origin)
     }
 
+    /// Returns the key before the SMTs, unless it cannot be read.
+    pub(super) async fn peek_key(
+        &mut self,
+        run: &Run,
+        Received { origin, record }: &Received,
+    ) -> Option<Data> {
+        let header =
+            |name: &str| record.headers.iter().rfind(|one| *one.key == *name.as_bytes())?.value.clone();
+        self.decode_key(run, &origin.partition.0, record.key.as_ref(), &header).await.ok()
+    }
+
     async fn decode_key(
         &mut self,
         run: &Run,

@@ -130,7 +130,7 @@ pub async fn run(
         let events = task.take_snapshot_events();
         snapshots.store_writers(&records).await?;
         snapshots.before_send(&events).await?;
-        snapshots.drifts.store(task.tables(), task.is_reviewing()).await?;
+        snapshots.drifts.store(task.as_mut()).await?;
         last = source.send(records, task.as_mut()).await?;
         let events = if last.error.is_none() { &events[..] } else { &[] };
         snapshots.after_send(events, &std::mem::take(&mut source.lossy_topics)).await?;

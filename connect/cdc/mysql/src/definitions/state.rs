@@ -135,7 +135,10 @@ mod tests {
         let state = super::State::decode(definitions).unwrap();
         assert_eq!(
             state.encode().replace(r#","foreign_keys":0"#, ""),
-            definitions.replace(r#","added":["cost"]"#, "").replace(r#","added":[]"#, "")
+            definitions
+                .replace(r#","added":["cost"]"#, "")
+                .replace(r#","added":[]"#, "")
+                .replace(r#","has_cascade":false"#, "")
         );
 
         let items = super::TableName { database: "test".into(), table: "items".into() };

@@ -16,6 +16,7 @@ pub async fn hash_range(
     name: &TableName,
     table: &Table,
     cursor: Option<&str>,
+    rows: usize,
 ) -> Result<Option<RangeHash>> {
     let (&[at], Some(columns)) = (&table.key[..], config.unchanged_columns(table)?) else { return Ok(None) };
     let key = table.columns[at].name.clone();
@@ -36,7 +37,7 @@ pub async fn hash_range(
     }
 
     let hashed = HashedTable { engine: Engine::MySql, table: quoted, key: quote_name(&key), columns: typed };
-    let found = connection.query(&hashed.last_key(after.clone())).await?;
+    let found = connection.query(&hashed.last_key(after.clone(), rows)).await?;
     let range = KeyRange { after, last: found.first().map(|row| row.text(0)).transpose()? };
     let row = connection.query_one(&hashed.hash(&range)).await?;
 

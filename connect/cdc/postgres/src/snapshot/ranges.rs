@@ -18,6 +18,7 @@ pub async fn hash_range(
     tables: &mut Tables,
     name: &TableName,
     cursor: Option<&str>,
+    rows: usize,
 ) -> Result<Option<RangeHash>> {
     let Some((table, _)) = tables.listed.get(name).cloned() else { return Ok(None) };
     let (layout, definition) = tables.describe(context, &table).await?;
@@ -44,7 +45,7 @@ pub async fn hash_range(
         columns: columns.iter().map(|name| (identifier(name), String::new())).collect(),
     };
     let queries = async {
-        let found = context.connection.query(&hashed.last_key(after.clone())).await?;
+        let found = context.connection.query(&hashed.last_key(after.clone(), rows)).await?;
         let range = KeyRange { after, last: found.first().map(|row| row.get(0)).transpose()? };
         context.connection.query_one(&hashed.hash(&range)).await.map(|row| (range, row))
     };

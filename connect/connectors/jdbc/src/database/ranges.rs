@@ -38,8 +38,9 @@ impl Ranges {
         &self,
         connection: &mut Connection,
         after: Option<String>,
+        rows: usize,
     ) -> Result<KeyRange, Failure> {
-        let last = connection.text(&self.0.last_key(after.clone())).await?;
+        let last = connection.text(&self.0.last_key(after.clone(), rows)).await?;
         Ok(KeyRange { after, last: Some(last).filter(|key| !key.is_empty()) })
     }
 

@@ -22,8 +22,8 @@ use klamm_connect_core::{
     DataError, Defaults, Distortion, SchemaRef, Settings, Value,
     carried::{self as header, Carried},
     evolution::{
-        COLUMNS_HEADER, ColumnType, DeclaredField, Identity, Stamp, Target as StatedTarget, UNCHANGED_HEADER,
-        header_text, is_unavailable, unchanged_fields,
+        COLUMNS_HEADER, ColumnType, DeclaredField, Identity, PATCH_HEADER, Stamp, Target as StatedTarget,
+        UNCHANGED_HEADER, header_text, is_unavailable, unchanged_fields,
     },
     logical::iso,
     numbered::Numbered,
@@ -92,7 +92,12 @@ pub fn is_again(record: &SinkRecord) -> Option<bool> {
 fn left_out(record: &SinkRecord) -> impl Fn(&Part) -> bool {
     let unchanged =
         header_text(&record.record.headers, UNCHANGED_HEADER).map(unchanged_fields).unwrap_or_default();
-    move |part: &Part| !part.is_key && (unchanged.contains(&part.name) || is_unavailable(&part.value(record)))
+    let patched = header_text(&record.record.headers, PATCH_HEADER).map(unchanged_fields);
+
+    move |part: &Part| {
+        let is_spared = patched.as_ref().is_some_and(|fields| !fields.contains(&part.name));
+        !part.is_key && (is_spared || unchanged.contains(&part.name) || is_unavailable(&part.value(record)))
+    }
 }
 
 impl Plan {

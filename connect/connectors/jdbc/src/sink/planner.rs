@@ -316,7 +316,7 @@ impl Planner {
         record: &SinkRecord,
     ) -> Result<(), Failure> {
         let source = stamp_text(record).and_then(|text| evolution::writer_of(text.as_bytes()));
-        let writer = writer_name(&record.origin.log.cluster, &record.origin.partition.0, source.as_deref());
+        let writer = writer_name(&record.origin.log.topic, source.as_deref());
         let entry = (table.clone(), writer);
 
         // A delete adds no row.
@@ -411,6 +411,13 @@ impl Planner {
             self.report_refusals(table);
 
             plan.bind(table, &named, &state, &self.intervals)?;
+        }
+
+        if state.history.findings() != stored.history.findings()
+            && let Some((problem, _)) =
+                evolution::Finding::notice(state.history.findings(), &table.name.to_string())
+        {
+            self.remarks.suspect(arrival.topic, DriftKind::Values, problem);
         }
 
         let former_columns = state.history.former_columns(arrival.at).map(str::to_owned).collect();

@@ -54,13 +54,13 @@ impl TableReader for Reader {
         Ok(inputs.iter().map(|input| input.describe(&self.settings, &self.context.connector)).collect())
     }
 
-    async fn read(&mut self, table: &str, after: Option<&str>) -> Result<Page<Record>> {
-        let outcome = self.read_page(table, after).await;
+    async fn read(&mut self, table: &str, after: Option<&str>, most: usize) -> Result<Page<Record>> {
+        let outcome = self.read_page(table, after, most).await;
         self.settle(outcome)
     }
 
-    async fn hash(&mut self, table: &str, after: Option<&str>) -> Result<Option<RangeHash>> {
-        let outcome = self.hash_range(table, after).await;
+    async fn hash(&mut self, table: &str, after: Option<&str>, most: usize) -> Result<Option<RangeHash>> {
+        let outcome = self.hash_range(table, after, most).await;
         self.settle(outcome)
     }
 
@@ -112,7 +112,12 @@ impl Reader {
         Ok((name, scan, cursor))
     }
 
-    async fn hash_range(&mut self, name: &str, after: Option<&str>) -> Result<Option<RangeHash>, Failure> {
+    async fn hash_range(
+        &mut self,
+        name: &str,
+        after: Option<&str>,
+        most: usize,
+    ) -> Result<Option<RangeHash>, Failure> {
         let (table, ..) = self.open(name).await?;
         let connection = self.database.connection().await?;
         let key = connection.primary_key(&table).await?;
@@ -123,7 +128,7 @@ impl Reader {
         if let [name] = &key[..]
             && let Some(ranges) = Ranges::new(connection.dialect, &table, &columns, name, &names)
         {
-            let range = ranges.next(connection, read_cursor(after, &table, &key)?.pop()).await?;
+            let range = ranges.next(connection, read_cursor(after, &table, &key)?.pop(), most).await?;
             hash = ranges.hash(connection, &range).await?.map(|(rows, hash)| RangeHash {
                 engine: connection.dialect.engine(),
                 key: name.clone(),
@@ -138,7 +143,12 @@ impl Reader {
         Ok(hash)
     }
 
-    async fn read_page(&mut self, name: &str, after: Option<&str>) -> Result<Page<Record>, Failure> {
+    async fn read_page(
+        &mut self,
+        name: &str,
+        after: Option<&str>,
+        most: usize,
+    ) -> Result<Page<Record>, Failure> {
         let (table, mut scan, _) = self.open(name).await?;
         let address = self.database.address.clone();
         let connection = self.database.connection().await?;
@@ -157,8 +167,8 @@ impl Reader {
         let remarks = Remarks::default();
         let topic: Arc<str> = scan.input.topic(&self.settings).into();
         let expressions = format!("{}, {}", scan.expressions().join(", "), keyset.texts());
-        let mut stream =
-            connection.stream(keyset.page(&expressions, &keyset.completeness(), &key, self.page_rows));
+        let limit = self.page_rows.min(most.max(1));
+        let mut stream = connection.stream(keyset.page(&expressions, &keyset.completeness(), &key, limit));
 
         let mut rows = Vec::new();
         let mut bytes = 0;
@@ -183,7 +193,7 @@ impl Reader {
         }
         self.last_read = (Instant::now(), reached);
 
-        let has_more = rows.len() == self.page_rows || bytes >= PAGE_BYTES;
+        let has_more = rows.len() == limit || bytes >= PAGE_BYTES;
         if has_more {
             self.page_rows = (rows.len() * PAGE_BYTES / bytes).clamp(1, PAGE_ROWS);
         }

@@ -7,7 +7,7 @@ use crate::{
 use klamm_connect_columns::{Datum, Shape};
 use klamm_connect_core::{
     DataError,
-    evolution::{LogPosition, UNAVAILABLE_TEXTS, UNCHANGED_HEADER, unchanged_fields},
+    evolution::{LogPosition, PATCH_HEADER, UNAVAILABLE_TEXTS, UNCHANGED_HEADER, unchanged_fields},
 };
 use std::borrow::Cow;
 
@@ -77,7 +77,12 @@ impl<'a> Change<'a> {
     pub fn with_headers(mut self, envelope: &Envelope<'_>) -> Self {
         if let Event::Write { row, unchanged, .. } = &mut self.event {
             self.key = self.key.take().or_else(|| envelope.numbered_key());
-            for field in envelope.header(UNCHANGED_HEADER).into_iter().flat_map(unchanged_fields) {
+            let mut left_out = envelope.header(UNCHANGED_HEADER).map(unchanged_fields).unwrap_or_default();
+            if let Some(patched) = envelope.header(PATCH_HEADER).map(unchanged_fields) {
+                let names = row.value.members().iter().map(|(name, _)| name.to_string());
+                left_out.extend(names.filter(|name| !patched.contains(name)));
+            }
+            for field in left_out {
                 if row.value.take(&field).is_some() && !unchanged.contains(&field) {
                     unchanged.push(field);
                 }

@@ -90,7 +90,7 @@ impl Consumer<'_> {
     pub fn remedy(&self, otherwise: &str) -> String {
         format!(
             "For the copy of a table, `klamm connect repair {}` compares it with its source, if that runs in this \
-             Connect cluster. Otherwise {otherwise}.",
+             Connect cluster. One without a key needs `klamm connect resync`. Otherwise {otherwise}.",
             self.run.job.connector
         )
     }

@@ -109,7 +109,7 @@ impl CopyKeeper<'_> {
 
         let ignored = [course.metadata, Course::of(&self.resolved.settings, order.topic)?.metadata].concat();
         let (target, scope) = self.survey(copy, &rows.table, order.topic, course.drops_deletes).await?;
-        let writer = writer_name(&target.cluster, order.topic, scope.writer.as_deref());
+        let writer = writer_name(&target.topic_id, scope.writer.as_deref());
         let routed = target.routed.clone();
         rows.aim_at(&target, scope.is_archive());
 

@@ -89,13 +89,22 @@ pub struct DriftKeeper<'a> {
     known: BTreeSet<String>,
     /// The time of each table's last note of a cascade.
     cascaded_at: BTreeMap<String, Instant>,
+    /// By table, the scope and the topic of each notice that its copies may take over once it is listed.
+    noticed: BTreeMap<String, (String, String)>,
     /// The questions that the task is reviewing.
     asked: BTreeMap<Place, String>,
 }
 
 impl<'a> DriftKeeper<'a> {
     pub fn new(run: &'a Run, resolved: &'a Resolved) -> Self {
-        Self { run, resolved, known: BTreeSet::new(), cascaded_at: BTreeMap::new(), asked: BTreeMap::new() }
+        Self {
+            run,
+            resolved,
+            known: BTreeSet::new(),
+            cascaded_at: BTreeMap::new(),
+            noticed: BTreeMap::new(),
+            asked: BTreeMap::new(),
+        }
     }
 
     /// Precedes a poll.
@@ -131,7 +140,14 @@ impl<'a> DriftKeeper<'a> {
     }
 
     /// Consumers that are no copies are told once, or no acceptance would last.
-    fn report_cascade(&self, place: &Place, cause: &str, topic: &str, has_manual_copy: bool) {
+    fn report_cascade(&self, task: &dyn SourceTask, place: &Place, cause: &str, topic: &str) {
+        let sinks = Sinks::of(&self.run.worker);
+        let table = task.tables().iter().find(|table| table.name == place.table);
+        if table.is_none_or(SourceTable::is_repaired_unasked) && sinks.all_repair_themselves(topic) {
+            return;
+        }
+
+        let has_manual_copy = table.is_some_and(|table| sinks.has_manual_copy(topic, table));
         let is_told = |(other, last): &(Place, Cause)| other == place && last.kind == DriftKind::Cascade;
         if has_manual_copy || !notes::read(&self.run.worker).drifts(topic).iter().any(is_told) {
             let Place { source, table, .. } = place;
@@ -143,50 +159,64 @@ impl<'a> DriftKeeper<'a> {
         }
     }
 
-    /// Follows a poll, and the events of its snapshots.
-    pub async fn store(&mut self, tables: &[SourceTable], is_reviewing: bool) -> Result<()> {
-        let remarks = self.run.remarks();
-        let mut sinks = None;
+    /// Returns the notes of the task's drifts.
+    fn take(&mut self, task: &dyn SourceTask) -> Vec<(Place, Note)> {
+        let topic_of =
+            |topic: &str| Course::of(&self.resolved.settings, topic).ok().map(|course| course.topic);
         let mut all = Vec::new();
-        let mut handed_over = Vec::new();
 
-        for Drift { scope, kind, cause } in remarks.take_drifts() {
+        for Drift { scope, kind, cause } in self.run.remarks().take_drifts() {
             let is_cascade = kind == DriftKind::Cascade;
             if is_cascade && self.cascaded_at.get(&scope).is_some_and(|at| at.elapsed() < CASCADE_WINDOW) {
                 continue;
             }
 
-            // Only a gap is about a topic.
-            for table in tables.iter().filter(|table| kind == DriftKind::Gap || table.name == scope) {
-                let Ok(Course { topic, .. }) = Course::of(&self.resolved.settings, &table.topic) else {
-                    continue;
-                };
-                if kind == DriftKind::Gap && topic != scope {
-                    continue;
-                }
+            // Only a gap is about a topic. A table may have come or gone since the last listing.
+            let tables = task.tables().iter().map(|table| (table.name.clone(), table.topic.clone()));
+            let mut tables = Vec::from_iter(tables.filter(|(name, topic)| match kind {
+                DriftKind::Gap => topic_of(topic).as_ref() == Some(&scope),
+                _ => *name == scope,
+            }));
+            if tables.is_empty() && kind != DriftKind::Gap {
+                tables.extend(task.topic_of(&scope).map(|topic| (scope.clone(), topic)));
+            }
 
-                let place = Place::new(&self.run.job.connector, &table.name);
-                let sinks = sinks.get_or_insert_with(|| Sinks::of(&self.run.worker));
-                let is_repaired = table.is_repaired_unasked() && sinks.all_repair_themselves(&topic);
+            for (table, topic) in tables {
+                let Some(topic) = topic_of(&topic) else { continue };
+                let place = Place::new(&self.run.job.connector, &table);
                 if is_cascade {
                     self.cascaded_at.insert(scope.clone(), Instant::now());
-                    if !is_repaired {
-                        self.report_cascade(&place, &cause, &topic, sinks.has_manual_copy(&topic, table));
-                    }
-                } else if is_repaired && !matches!(kind, DriftKind::Schema | DriftKind::Archive) {
-                    handed_over.push(scope.clone());
+                    self.report_cascade(task, &place, &cause, &topic);
+                } else if !matches!(kind, DriftKind::Schema | DriftKind::Archive) {
+                    self.noticed.insert(table, (scope.clone(), topic.clone()));
                 }
                 all.push((place, note(self.run, kind, &cause, &topic)));
             }
         }
+        all
+    }
 
-        // The sinks report what they cannot repair.
+    /// Follows a poll, and the events of its snapshots.
+    pub async fn store(&mut self, task: &mut dyn SourceTask) -> Result<()> {
+        let all = self.take(task);
         if !all.is_empty() {
             retry!(self.run, BROKERS, notes::write(&self.run.worker, &all))?;
         }
-        handed_over.iter().for_each(|scope| remarks.clear_drift(scope));
 
-        if !is_reviewing && !self.asked.is_empty() {
+        // The sinks report what they cannot repair.
+        if !self.noticed.is_empty() {
+            let mut sinks = None;
+            for table in task.tables() {
+                if let Some((scope, topic)) = self.noticed.remove(&table.name)
+                    && table.is_repaired_unasked()
+                    && sinks.get_or_insert_with(|| Sinks::of(&self.run.worker)).all_repair_themselves(&topic)
+                {
+                    self.run.remarks().clear_drift(&scope);
+                }
+            }
+        }
+
+        if !task.is_reviewing() && !self.asked.is_empty() {
             let asked = std::mem::take(&mut self.asked).into_iter();
             let answers = Vec::from_iter(asked.map(|(copy, id)| (copy, Note::Answer(id))));
             retry!(self.run, BROKERS, notes::write(&self.run.worker, &answers))?;

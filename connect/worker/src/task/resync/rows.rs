@@ -20,7 +20,12 @@ use bytes::Bytes;
 use klamm_connect_api::{
     Error, LogId, Origin, Page, Result, SinkRecord, SourceTable, TableReader, async_trait, ranges::RangeHash,
 };
-use klamm_connect_core::{Record, Settings, distortion::without_changes};
+use klamm_connect_core::{
+    Record, Settings,
+    common::HiddenFields,
+    distortion::without_changes,
+    evolution::{COLUMNS_HEADER, Stamp, header_text},
+};
 use klamm_connect_transforms::Course;
 use klamm_records::Header;
 use klamm_types::{Offset, Wall};
@@ -39,6 +44,8 @@ pub struct TableRows<'a> {
     of_source: Pipeline,
     of_sink: Pipeline,
     is_exact: bool,
+    /// Those of the source and of the sink.
+    hidden: [HiddenFields; 2],
     /// No SMT changes a value.
     may_hash: bool,
     /// It limits hashed rows only if a user has set it.
@@ -103,6 +110,7 @@ impl<'a> TableRows<'a> {
             of_source: pipeline(source)?,
             of_sink: pipeline(sink)?,
             is_exact,
+            hidden: [source, sink].map(|own| HiddenFields::of(&own.settings)),
             may_hash: course.is_some_and(|course| keeps_values(&sink.settings, &course.topic).is_some()),
             rate,
             read_at: Instant::now(),
@@ -117,7 +125,7 @@ impl<'a> TableRows<'a> {
     /// It must precede the first read.
     pub fn aim_at(&mut self, target: &Target, is_archive: bool) {
         self.topic = target.topics[0].to_string();
-        self.log = Arc::new(LogId { cluster: target.cluster.clone(), ..LogId::default() });
+        self.log = Arc::new(LogId { topic: target.topic_id.clone(), ..LogId::default() });
         self.partitions = target.partitions.max(1);
         self.is_archive = is_archive;
     }
@@ -156,6 +164,20 @@ impl<'a> TableRows<'a> {
         }
     }
 
+    /// An SMT knows a column by its name, so a repair would copy all values of one that has been renamed.
+    fn check_hidden(&self, row: &Record) -> Result<()> {
+        let stamp = header_text(&row.headers, COLUMNS_HEADER).and_then(Stamp::parse).unwrap_or_default();
+        let is_hidden = |name: &str| self.hidden.iter().any(|fields| fields.has(name));
+
+        match stamp.renames().find(|(name, first)| is_hidden(first) && !is_hidden(name)) {
+            Some((name, first)) => Err(Error::Fatal(format!(
+                "an SMT hides the column {first}, which was renamed to {name}. Add {name} to that SMT, or remove \
+                 {first} from it"
+            ))),
+            None => Ok(()),
+        }
+    }
+
     fn pace(&mut self, began: Instant, rows: u64, rate: Option<u32>) {
         self.reading += began.elapsed();
         self.read_at = began + rate.map_or(Duration::ZERO, |rate| Duration::from_secs(rows) / rate.max(1));
@@ -164,13 +186,16 @@ impl<'a> TableRows<'a> {
 
 #[async_trait]
 impl SourceRows for TableRows<'_> {
-    async fn read_range(&mut self, after: Option<&str>) -> Result<Page<SinkRecord>> {
+    async fn read_range(&mut self, after: Option<&str>, most: usize) -> Result<Page<SinkRecord>> {
         sleep_until(self.read_at).await;
         let began = Instant::now();
-        let page =
-            patiently!(OUTAGE_MAX, self.reader.read(&self.table.name, after).await).map_err(of_source)?;
+        let page = patiently!(OUTAGE_MAX, self.reader.read(&self.table.name, after, most).await)
+            .map_err(of_source)?;
         self.pace(began, page.rows.len() as u64, self.rate.or(Some(DEFAULT_RATE)));
 
+        if let Some(first) = page.rows.first().filter(|_| !self.is_exact) {
+            self.check_hidden(first)?;
+        }
         let mut rows = Vec::with_capacity(page.rows.len());
         for row in page.rows {
             rows.push(self.convey(row).await?);
@@ -178,15 +203,15 @@ impl SourceRows for TableRows<'_> {
         Ok(Page { rows, next: page.next })
     }
 
-    async fn hash(&mut self, after: Option<&str>) -> Result<Option<RangeHash>> {
+    async fn hash(&mut self, after: Option<&str>, most: usize) -> Result<Option<RangeHash>> {
         if !self.may_hash {
             return Ok(None);
         }
 
         sleep_until(self.read_at).await;
         let began = Instant::now();
-        let hash =
-            patiently!(OUTAGE_MAX, self.reader.hash(&self.table.name, after).await).map_err(of_source)?;
+        let hash = patiently!(OUTAGE_MAX, self.reader.hash(&self.table.name, after, most).await)
+            .map_err(of_source)?;
         self.pace(began, hash.as_ref().map_or(0, |hash| hash.rows), self.rate);
         Ok(hash)
     }

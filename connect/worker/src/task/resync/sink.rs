@@ -423,11 +423,10 @@ impl<'a> CopyKeeper<'a> {
         let rows_max = self.run.worker.memory.work_bytes() / WORK_BYTES_PER_ROW;
         let writer = source.writer.clone();
         let former_writers = neighbours::former_writers(worker);
-        let metadata = self.resolved.context.cluster.metadata(Some(&topics[..1])).await.map_err(error)?;
-        let partitions = metadata.topics.first().map_or(1, |topic| topic.partitions.len());
-        let cluster = metadata.cluster_id.unwrap_or_default().to_string();
+        let found = self.resolved.context.cluster.topic(&topics[0]).await.map_err(error)?;
+        let (topic_id, partitions) = (found.id.to_string(), found.partitions.len());
 
-        let name = writer_name(&cluster, topic, writer.as_deref());
+        let name = writer_name(&topic_id, writer.as_deref());
         let is_sole_writer =
             copies(&mut *self.task.lock().await)?.has_sole_writer(&course.topic, &name, false).await?;
         let scope = Scope {
@@ -440,7 +439,7 @@ impl<'a> CopyKeeper<'a> {
             rows_max,
         };
         Ok((
-            Target { topics, cluster, partitions, routed: course.topic, table, writer, former_writers },
+            Target { topics, topic_id, partitions, routed: course.topic, table, writer, former_writers },
             scope,
         ))
     }

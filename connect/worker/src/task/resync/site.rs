@@ -18,7 +18,7 @@ use crate::{
 use klamm_connect_api::{
     Copies, CopyTable, Depth, Error, Lookup, MemoryShare, Offsets, Origin, Page, Result, RowId, SinkRecord,
     SinkTask, StoredRow, async_trait,
-    ranges::{KeyRange, RangeHash},
+    ranges::{KeyFilter, KeyRange, RangeHash},
 };
 use klamm_connect_core::{
     DataError,
@@ -60,8 +60,8 @@ pub(super) use patiently;
 pub struct Target {
     /// The source's topic, and then the other topics of the sink that feed the table.
     pub topics: Vec<Str>,
-    pub cluster: String,
-    /// Of the first.
+    /// These two are of the first.
+    pub topic_id: String,
     pub partitions: usize,
     /// The first of them after the sink's transformations.
     pub routed: String,
@@ -86,6 +86,7 @@ pub struct TaskSite<'a> {
     pipeline: Pipeline,
     reader: Reader,
     rest: Option<Records>,
+    filter: Option<KeyFilter>,
     /// The last offsets for which the task has committed early.
     flushed: Option<Offsets>,
     memory: MemoryShare,
@@ -179,6 +180,7 @@ impl<'a> TaskSite<'a> {
             pipeline: pipeline_of(run, resolved)?,
             reader: Reader::new(&resolved.context.cluster, reading),
             rest: None,
+            filter: None,
             flushed: None,
             memory: resolved.context.memory.fetches.join(),
         })
@@ -226,7 +228,8 @@ impl Site for TaskSite<'_> {
         Ok(())
     }
 
-    fn seek(&mut self, spans: Spans) {
+    fn seek(&mut self, spans: Spans, filter: Option<KeyFilter>) {
+        self.filter = filter;
         self.rest = None;
         self.reader.clear();
         for ((topic, index), span) in spans {
@@ -264,6 +267,11 @@ impl Site for TaskSite<'_> {
             };
 
             let Origin { partition: (topic, index), offset, .. } = &received.origin;
+            if let Some(filter) = self.filter.as_ref().filter(|_| **topic == *self.target.topics[0])
+                && self.pipeline.peek_key(self.run, &received).await.is_some_and(|key| filter.excludes(&key))
+            {
+                continue;
+            }
             match self.pipeline.decode(self.run, &received).await? {
                 Outcome::Passed(record) => {
                     bytes += record.record.memory();

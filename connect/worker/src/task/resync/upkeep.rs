@@ -148,7 +148,8 @@ impl<'a> Upkeeper<'a> {
 
     async fn repair(&mut self, copy: &Place, topic: &str, causes: &[Cause]) -> Result<()> {
         let keeper = self.keeper;
-        let texts = Vec::from_iter(causes.iter().map(|cause| cause.text.as_str())).join(", and ");
+        let texts = Vec::from_iter(BTreeSet::from_iter(causes.iter().map(|cause| cause.text.as_str())))
+            .join(", and ");
         let follows_schema = causes.iter().any(|cause| cause.kind != DriftKind::Cascade);
         let compares = causes.iter().any(|cause| cause.kind != DriftKind::Schema);
         let id = notes::new_id(&keeper.run.worker);

@@ -12,7 +12,8 @@ use super::{
 };
 use crate::bugs::Bug;
 use klamm_connect_api::{
-    Depth, Error, Lookup, Offsets, Result, RowId, SinkRecord, StoredRow, ranges::KeyRange,
+    Depth, Error, Lookup, Offsets, Result, RowId, SinkRecord, StoredRow,
+    ranges::{KeyFilter, KeyRange},
 };
 use klamm_connect_core::Value;
 use std::collections::BTreeSet;
@@ -35,6 +36,8 @@ pub struct Census<'a> {
     /// The records that write a row and may be the source's.
     pub upserts: u64,
 
+    /// The other rows are known to be equal, so their history does not matter.
+    pub filter: Option<KeyFilter>,
     has_read_history: bool,
     is_shared: bool,
     history: History,
@@ -78,6 +81,7 @@ impl<'a> Census<'a> {
             has_truncate: false,
             unreadable: None,
             upserts: 0,
+            filter: None,
             has_read_history: false,
             is_shared: scope.doubts.contains(&Doubt::OtherWriters),
             history: History::default(),
@@ -152,7 +156,7 @@ impl<'a> Census<'a> {
             return Ok(());
         }
 
-        site.seek(spans);
+        site.seek(spans, self.filter.clone().filter(|_| stretch == Stretch::History));
         while let Some(batch) = site.read().await? {
             let lookups = site.look_up(&batch.records, Depth::Keys).await?;
             let mut unreadable = batch.rejected;

@@ -10,6 +10,7 @@ mod repair;
 mod schedule;
 #[cfg(test)]
 mod simulation;
+mod stride;
 mod sweep;
 mod verify;
 
@@ -22,7 +23,7 @@ pub use verify::verify;
 
 use klamm_connect_api::{
     Depth, Error, Lookup, Offsets, Page, Result, RowId, SinkRecord, StoredRow, TopicPartition, async_trait,
-    ranges::{KeyRange, RangeHash},
+    ranges::{KeyFilter, KeyRange, RangeHash},
 };
 use klamm_connect_core::DataError;
 use std::{
@@ -93,7 +94,8 @@ pub trait Site: Send {
     async fn committed(&mut self) -> Result<Offsets>;
     /// Lets a sink that buffers records commit early, once it has read up to these offsets.
     async fn flush(&mut self, ends: &Offsets) -> Result<()>;
-    fn seek(&mut self, spans: Spans);
+    /// It may leave out the records that the filter excludes.
+    fn seek(&mut self, spans: Spans, filter: Option<KeyFilter>);
     /// Returns `None` at the end of the spans. It skips records that have expired.
     async fn read(&mut self) -> Result<Option<Batch>>;
 
@@ -109,8 +111,8 @@ pub trait Site: Send {
 /// The rows of the source's table, as the sink's task would get them.
 #[async_trait]
 pub trait SourceRows: Send {
-    async fn read_range(&mut self, after: Option<&str>) -> Result<Page<SinkRecord>>;
-    async fn hash(&mut self, after: Option<&str>) -> Result<Option<RangeHash>>;
+    async fn read_range(&mut self, after: Option<&str>, rows: usize) -> Result<Page<SinkRecord>>;
+    async fn hash(&mut self, after: Option<&str>, rows: usize) -> Result<Option<RangeHash>>;
     async fn is_published(&mut self) -> Result<bool>;
     /// Returns what is known about the table once its task has looked at all that the reads have seen.
     async fn review(&mut self) -> Result<Standing>;

@@ -8,7 +8,7 @@
 //!    record overwrites them.
 
 use super::{
-    Consent, Doubt, Scope, Site, SourceRows,
+    Consent, Doubt, Scope, Site, SourceRows, await_sink,
     consent::{doomed, hold},
     verify::{Comparison, Findings, await_changes},
 };
@@ -41,7 +41,7 @@ pub async fn repair(
     ignored: &[String],
     mandate: &Mandate,
 ) -> Result<(Verification, Vec<Doubt>)> {
-    source.read_range(None).await?;
+    source.read_range(None, 1).await?;
     if !Bug::RepairBeforeOlderRecords.is_active() {
         await_changes(site, source).await?;
     }
@@ -64,7 +64,7 @@ pub async fn repair(
 impl Repair<'_> {
     /// Writes the first row, because a sink alters its table only for a record, and that can change all rows.
     async fn show_schema(&mut self) -> Result<()> {
-        let mut rows = self.comparison.source.read_range(None).await?.rows;
+        let mut rows = self.comparison.source.read_range(None, 1).await?.rows;
         rows.truncate(1);
         await_changes(self.comparison.site, self.comparison.source).await?;
 
@@ -96,13 +96,20 @@ impl Repair<'_> {
         self.comparison.recheck(wrong.into_values().map(|(_, record)| record).collect()).await
     }
 
-    /// Step 3. A row that has a newer record is left to that.
+    /// Step 3. A row that has a newer record is left to that, except for the large values that it leaves out.
     async fn write(&mut self, mut wrong: Findings) -> Result<()> {
         let comparison = &mut self.comparison;
         let mut size = wrong.len();
 
         loop {
+            let patches = comparison.patches;
             comparison.excuse_changed(&mut wrong).await?;
+            // A patch needs the row that the newer record writes.
+            if comparison.patches > patches {
+                await_sink(comparison.site, 0).await?;
+            }
+            let patches = comparison.patches;
+
             let keys = Vec::from_iter(wrong.keys().take(size).cloned());
             if keys.is_empty() {
                 return Ok(());
@@ -113,7 +120,9 @@ impl Repair<'_> {
             if !Bug::WriteWithoutLastLook.is_active() {
                 looked = comparison.excuse_changed(&mut wrong).await.map(drop);
             }
-            let is_safe = looked.is_ok() && keys.iter().all(|key| wrong.contains_key(key));
+            let is_safe = looked.is_ok()
+                && comparison.patches == patches
+                && keys.iter().all(|key| wrong.contains_key(key));
             let finished = comparison.site.finish(is_safe).await;
             let refusals = looked.and(finished)?;
 
@@ -160,11 +169,6 @@ impl Repair<'_> {
         }
 
         let mut report = self.comparison.report;
-        if self.comparison.has_unavailable {
-            return Err(Error::Retriable(
-                "a wrong row was updated meanwhile, without its large values".to_owned(),
-            ));
-        }
         // An extra row may have had the unique value of a refused one.
         if let Some(refusal) = self.refusal.as_ref().filter(|_| report.deleted > 0) {
             return Err(Error::Retriable(format!("the copy has refused a row: {refusal}")));

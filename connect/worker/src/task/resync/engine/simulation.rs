@@ -207,7 +207,7 @@ impl Site for Handle<'_> {
         Ok(())
     }
 
-    fn seek(&mut self, spans: Spans) {
+    fn seek(&mut self, spans: Spans, _: Option<KeyFilter>) {
         self.0.lock().spans = spans;
     }
 
@@ -308,7 +308,7 @@ impl Site for Handle<'_> {
 
 #[async_trait]
 impl SourceRows for Handle<'_> {
-    async fn read_range(&mut self, after: Option<&str>) -> Result<Page<SinkRecord>> {
+    async fn read_range(&mut self, after: Option<&str>, _: usize) -> Result<Page<SinkRecord>> {
         let mut world = self.call()?;
         world.seen = world.writes;
 
@@ -317,7 +317,7 @@ impl SourceRows for Handle<'_> {
         Ok(Page { rows: rows.map(|(key, value)| record(*key, Some(*value))).collect(), next })
     }
 
-    async fn hash(&mut self, after: Option<&str>) -> Result<Option<RangeHash>> {
+    async fn hash(&mut self, after: Option<&str>, _: usize) -> Result<Option<RangeHash>> {
         let world = self.call()?;
         let last = world.table.range(first_after(after)..).nth(4).map(|(key, _)| key.to_string());
         let range = KeyRange { after: after.map(str::to_owned), last: last.clone() };

@@ -11,10 +11,15 @@ use super::{
     BATCH_ROWS, Doubt, PATIENCE, POLL_INTERVAL, SAMPLE_KEYS, Scope, Site, SourceRows, await_sink, between,
     census::{Census, Surplus},
     offset_of, read_ends, shorten,
+    stride::{Stride, ranges_between},
 };
 use crate::bugs::Bug;
-use klamm_connect_api::{Depth, Error, Lookup, Offsets, Result, SinkRecord, ranges::KeyRange};
+use klamm_connect_api::{
+    Depth, Error, Lookup, Offsets, Result, SinkRecord,
+    ranges::{KeyFilter, KeyRange},
+};
 use klamm_connect_client::{Difference, DifferenceKind, Verification, VerifyState};
+use klamm_connect_core::evolution::{PATCH_HEADER, escape, text_header};
 use std::collections::{BTreeMap, BTreeSet};
 use tokio::time::{Instant, sleep};
 
@@ -24,8 +29,6 @@ const ROUNDS: usize = 2;
 const REREAD_RANGES_MAX: usize = 8;
 /// Further differences are counted without step 2, which would take hours for a column that is wrong in all rows.
 const RECHECKED_MAX: u64 = 10_000;
-/// If so many first hashes differ, the two ends probably print their values differently.
-const HASH_ATTEMPTS: usize = 4;
 
 /// By key, each with the record that the copy should have.
 pub type Findings = BTreeMap<String, (Difference, SinkRecord)>;
@@ -43,11 +46,15 @@ pub struct Comparison<'a> {
     ranges: BTreeMap<String, Option<String>>,
     cursor: Option<String>,
     pub is_at_end: bool,
-    hash_attempts: usize,
+    /// `None` once an end has been unable to hash.
+    stride: Option<Stride>,
+    /// The rows to read before the next hash.
+    unhashed: usize,
+    hashed_key: Option<String>,
     /// Those whose hashes are equal, in their order.
     equal_ranges: Vec<KeyRange>,
-    /// A newer record has left out the value of a column that differs.
-    pub has_unavailable: bool,
+    /// Counts the times that a newer record has replaced a suspect's row in part.
+    pub patches: u64,
     pub report: Verification,
 }
 
@@ -101,9 +108,11 @@ impl<'a> Comparison<'a> {
             ranges: BTreeMap::new(),
             cursor: None,
             is_at_end: false,
-            hash_attempts: HASH_ATTEMPTS,
+            stride: Some(Stride::default()),
+            unhashed: 0,
+            hashed_key: None,
             equal_ranges: Vec::new(),
-            has_unavailable: false,
+            patches: 0,
             report: Verification::default(),
         })
     }
@@ -113,17 +122,16 @@ impl<'a> Comparison<'a> {
         self.ranges.clear();
         let mut suspects = Vec::new();
         let mut bytes = 0;
-        let mut unhashed = 0;
 
         while !self.is_at_end && bytes < SUSPECT_BYTES_MAX {
-            if unhashed == 0 {
-                unhashed = self.compare_hashes().await?;
+            if self.unhashed == 0 {
+                self.unhashed = self.compare_hashes().await?;
                 continue;
             }
 
-            let page = self.source.read_range(self.cursor.as_deref()).await?;
+            let page = self.source.read_range(self.cursor.as_deref(), self.unhashed).await?;
             self.report.rows += page.rows.len() as u64;
-            unhashed = unhashed.saturating_sub(page.rows.len() as u64);
+            self.unhashed = self.unhashed.saturating_sub(page.rows.len());
 
             for (key, (difference, record)) in self.compare(page.rows, false).await? {
                 if self.depth == Depth::Exact && self.report.missing + self.report.changed >= RECHECKED_MAX {
@@ -140,28 +148,25 @@ impl<'a> Comparison<'a> {
     }
 
     /// Passes the next range if it is equal. Returns the number of rows to read before the next hash.
-    async fn compare_hashes(&mut self) -> Result<u64> {
-        if self.hash_attempts == 0 {
-            return Ok(u64::MAX);
-        }
+    async fn compare_hashes(&mut self) -> Result<usize> {
+        let Some(stride) = &mut self.stride else { return Ok(usize::MAX) };
 
-        let theirs = self.source.hash(self.cursor.as_deref()).await?;
+        let theirs = self.source.hash(self.cursor.as_deref(), stride.hashed).await?;
         let own = match &theirs {
             Some(theirs) => self.site.hash(theirs).await?,
             None => None,
         };
         match theirs.zip(own) {
-            None => self.hash_attempts = 0,
+            None => self.stride = None,
             Some((theirs, own)) if theirs.hash == own => {
-                self.hash_attempts = usize::MAX;
+                stride.pass_equal();
                 self.report.rows += theirs.rows;
+                self.hashed_key = Some(theirs.key);
                 self.equal_ranges.push(theirs.range);
                 self.move_to(theirs.next);
             }
-            Some((theirs, _)) => {
-                self.hash_attempts -= 1;
-                return Ok(theirs.rows.max(1));
-            }
+            // Rows that arrive during the hash must not keep a range from being read.
+            Some((theirs, _)) => return Ok(stride.narrow(stride.hashed.min(theirs.rows as usize))),
         }
         Ok(0)
     }
@@ -177,19 +182,7 @@ impl<'a> Comparison<'a> {
             return vec![KeyRange::default()];
         }
 
-        let mut ranges = Vec::new();
-        let mut after = None;
-        for equal in &self.equal_ranges {
-            if equal.after != after {
-                assert!(equal.after.is_some(), "only the first range begins with the table");
-                ranges.push(KeyRange { after, last: equal.after.clone() });
-            }
-            after = equal.last.clone();
-        }
-
-        let has_rest = after.is_some() || self.equal_ranges.is_empty();
-        ranges.extend(has_rest.then_some(KeyRange { after, last: None }));
-        ranges
+        ranges_between(&self.equal_ranges)
     }
 
     /// With `takes_all`, it also returns the rows that are equal.
@@ -251,7 +244,7 @@ impl<'a> Comparison<'a> {
         for range in ranges {
             let mut cursor = range.clone();
             for _ in 0..REREAD_RANGES_MAX {
-                let page = self.source.read_range(cursor.as_deref()).await?;
+                let page = self.source.read_range(cursor.as_deref(), usize::MAX).await?;
                 for (key, (difference, now)) in self.compare(page.rows, false).await? {
                     if wrong.remove(&key).is_some_and(|(_, then)| then.record.value == now.record.value) {
                         unchanged.insert(key, (difference, now));
@@ -270,9 +263,10 @@ impl<'a> Comparison<'a> {
     }
 
     /// Removes the keys that have had a record since the mark, and returns the last record of those that still exist.
+    /// A key stays if all its records leave out a large value that differs. It is then wrong in those columns alone.
     pub async fn excuse_changed(&mut self, wrong: &mut Findings) -> Result<Vec<SinkRecord>> {
         let ends = read_ends(self.site).await?;
-        self.site.seek(between(&self.mark, &ends));
+        self.site.seek(between(&self.mark, &ends), None);
         let from = std::mem::replace(&mut self.mark, ends);
         if wrong.is_empty() || Bug::BlameChangedRow.is_active() {
             return Ok(Vec::new());
@@ -283,15 +277,21 @@ impl<'a> Comparison<'a> {
             let lookups = self.site.look_up(&batch.records, Depth::Keys).await?;
             for (lookup, record) in lookups.into_iter().zip(batch.records) {
                 match lookup {
-                    Lookup::Upsert { key, unavailable, .. } if let Some((found, _)) = wrong.get(&key) => {
-                        let lacks = |field: &String| {
-                            found.kind == DifferenceKind::Missing
-                                || found.columns.iter().any(|column| column.eq_ignore_ascii_case(field))
-                        };
-                        self.has_unavailable |= unavailable.iter().any(lacks);
-                        newer.insert(key, Some(record));
+                    Lookup::Upsert { key, unavailable, .. }
+                        if wrong.contains_key(&key) || newer.contains_key(&key) =>
+                    {
+                        match wrong.get_mut(&key).and_then(|finding| narrow(finding, unavailable)) {
+                            Some(has_changed) => self.patches += u64::from(has_changed),
+                            None => {
+                                wrong.remove(&key);
+                                newer.insert(key, Some(record));
+                            }
+                        }
                     }
-                    Lookup::Delete { key, .. } if wrong.contains_key(&key) => drop(newer.insert(key, None)),
+                    Lookup::Delete { key, .. } if wrong.contains_key(&key) || newer.contains_key(&key) => {
+                        wrong.remove(&key);
+                        newer.insert(key, None);
+                    }
                     Lookup::Truncate => {
                         return Err(Error::Fatal("the table was truncated meanwhile".to_owned()));
                     }
@@ -307,7 +307,6 @@ impl<'a> Comparison<'a> {
             return Err(Error::Retriable("records of the topic have expired meanwhile".to_owned()));
         }
 
-        wrong.retain(|key, _| !newer.contains_key(key));
         Ok(newer.into_values().flatten().collect())
     }
 
@@ -317,6 +316,7 @@ impl<'a> Comparison<'a> {
         if !ranges.is_empty() {
             await_changes(self.site, self.source).await?;
         }
+        self.census.filter = self.hashed_key.clone().and_then(|key| KeyFilter::new(key, &ranges));
         let surplus = self.census.sweep(self.site, &ranges, &[]).await?;
 
         self.report.extra = surplus.rows;
@@ -340,6 +340,25 @@ impl<'a> Comparison<'a> {
             differences.push(difference);
         }
     }
+}
+
+/// Limits a finding and its record to the columns that a newer record has left out. Returns `None` if no column
+/// remains, and otherwise whether that has changed the record.
+fn narrow((found, row): &mut (Difference, SinkRecord), mut unavailable: Vec<String>) -> Option<bool> {
+    let is_missing = found.kind == DifferenceKind::Missing;
+    unavailable
+        .retain(|field| is_missing || found.columns.iter().any(|column| column.eq_ignore_ascii_case(field)));
+    if unavailable.is_empty() {
+        return None;
+    }
+
+    let patch = text_header(PATCH_HEADER, unavailable.iter().map(|field| escape(field, "")));
+    let has_changed = !row.record.headers.contains(&patch);
+    row.record.headers.retain(|header| header.name != PATCH_HEADER);
+    row.record.headers.push(patch);
+
+    (found.kind, found.columns) = (DifferenceKind::Changed, unavailable);
+    Some(has_changed)
 }
 
 /// Returns once the sink has committed each change that the last read of the source has seen.
