@@ -9,7 +9,7 @@ use super::{
     errors::{BadRecords, DeadLetters, Fault, Stage},
     incarnations,
     pipeline::{Outcome, Pipeline},
-    resync::{CopyKeeper, review_start, store_of_sink, store_rejections},
+    resync::{CopyKeeper, note_beginning, review_start, store_of_sink, store_rejections},
 };
 use crate::{
     bugs::Bug,
@@ -125,6 +125,7 @@ impl Sink<'_> {
             if self.has_repairs() {
                 let starts =
                     told.iter().map(|(partition, start)| (partition.clone(), start.at.offset)).collect();
+                note_beginning(run, &starts, &self.consumer.begun_topics(&stored)).await?;
                 review_start(run, self.resolved, &**self.task.lock().await, &starts);
             }
             store_of_sink(run, self.has_repairs()).await?;

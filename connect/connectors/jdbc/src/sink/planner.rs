@@ -282,6 +282,21 @@ impl Planner {
             return Ok(plan);
         }
 
+        if is_new && self.replaces_rows && record.origin.offset > 0 && stamp_text(record).is_some() {
+            let problem = format!(
+                "{} was created after the first records of its topic, so it may lack rows",
+                table.name
+            );
+            let remedy = format!("Run `klamm connect repair {}`.", self.connector);
+            self.remarks.record_drift(
+                arrival.topic,
+                Some(DriftKind::Values),
+                "missed records",
+                problem,
+                remedy,
+            );
+        }
+
         let evolves = self.settings.flag(&keys::EVOLVE);
         if evolves {
             self.histories.open(table.connection, &table.name).await?;
@@ -322,7 +337,12 @@ impl Planner {
         // A delete adds no row.
         if !record.record.value.value.is_null() && !self.announced.contains(&entry) {
             let is_copy = source.is_some() && self.replaces_rows && self.settings.flag(&keys::DELETE);
-            writers::announce(connection, &self.settings, table, &entry.1, is_copy).await?;
+            let is_empty = writers::announce(connection, &self.settings, table, &entry.1, is_copy).await?;
+            // That is right if the earlier records have deleted all rows, so it needs no notice.
+            if is_empty && record.origin.offset > 0 {
+                let cause = format!("{table} was empty after the first records of its topic");
+                self.remarks.suspect(&record.origin.partition.0, DriftKind::Values, cause);
+            }
             self.announced.insert(entry);
         }
         Ok(())

@@ -68,21 +68,21 @@ async fn insert(
 }
 
 /// Precedes the first row of a writer. `is_copy` says that it has a native source, whose deletes it applies.
+/// Returns true if such a table is known to be empty.
 pub async fn announce(
     connection: &mut Connection,
     settings: &Settings,
     table: &TableName,
     writer: &str,
     is_copy: bool,
-) -> Result<(), Failure> {
-    if !open(connection, settings, table, is_copy).await? {
-        return Ok(());
-    }
+) -> Result<bool, Failure> {
+    let first_row = format!("SELECT '' FROM {} LIMIT 1", table.quoted(connection.dialect));
+    let is_empty = is_copy && attempt(connection, first_row).await?.is_some_and(|rows| rows.is_empty());
 
-    let rows =
-        attempt(connection, format!("SELECT '' FROM {} LIMIT 1", table.quoted(connection.dialect))).await?;
-    let is_empty = rows.is_some_and(|rows| rows.is_empty());
-    insert(connection, table, writer, if is_empty && is_copy { SOLE } else { LATER }).await
+    if open(connection, settings, table, is_copy).await? {
+        insert(connection, table, writer, if is_empty { SOLE } else { LATER }).await?;
+    }
+    Ok(is_empty)
 }
 
 /// For a table whose rows are all this writer's.

@@ -7,7 +7,10 @@ use crate::{
     task::positions::{LogState, Trail, describe, goes_back},
 };
 use klamm_connect_api::{Bookmark, Gap, Offsets, Result, Start, Starts, Stored, TopicPartition};
-use std::collections::BTreeMap;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 /// Positions to compare with the logs.
 #[derive(Default)]
@@ -59,6 +62,15 @@ impl Consumer<'_> {
         retry!(self.run, BROKERS, remarks.save_news())?;
         retry!(self.run, BROKERS, self.watch_tombstones(&reading))?;
         Ok((told, reading))
+    }
+
+    /// The topics of which the group or the task has a position.
+    pub fn begun_topics(&self, stored: &BTreeMap<TopicPartition, Stored>) -> BTreeSet<Arc<str>> {
+        let has_own =
+            |partition| matches!(stored.get(partition), Some(Stored::Position(at)) if at.offset > 0);
+        let begun =
+            self.committed.iter().filter(|(partition, committed)| committed.is_some() || has_own(*partition));
+        begun.map(|((topic, _), _)| topic.clone()).collect()
     }
 
     /// Begins to read, and returns the positions.

@@ -38,7 +38,7 @@ struct Outcome {
 impl CopyKeeper<'_> {
     /// Carries out a user's request.
     pub(super) async fn answer(&self, copy: &Place, request: &Request) -> Result<()> {
-        let Ok(_turn) = self.run.worker.resyncs.verifications.try_acquire() else { return Ok(()) };
+        let _turn = self.run.worker.resyncs.verifications.acquire().await;
 
         let mandate = |consent| {
             (

@@ -14,18 +14,13 @@ use klamm_connect_api::{Deletes, Drift, DriftKind, Offsets, Result, SinkTask, So
 use klamm_connect_transforms::Course;
 use std::{
     collections::{BTreeMap, BTreeSet},
+    sync::Arc,
     time::Duration,
 };
 use tokio::time::Instant;
 
 /// A cascade so soon after a stored one needs no note. A repair lets this time pass before it reads.
 pub const CASCADE_WINDOW: Duration = Duration::from_secs(1);
-const CAUSE_BYTES_MAX: usize = 500;
-
-fn note(run: &Run, kind: DriftKind, text: &str, topic: &str) -> Note {
-    let text = text[..text.floor_char_boundary(CAUSE_BYTES_MAX)].to_owned();
-    Note::Drift(Cause { id: notes::new_id(&run.worker), kind, text, topic: topic.to_owned() })
-}
 
 /// The stored notice can be older than its note, if a task was killed between the two.
 fn recall(run: &Run, scope: &str) {
@@ -33,6 +28,27 @@ fn recall(run: &Run, scope: &str) {
     if let Some(problem) = remarks.find_drift(scope) {
         remarks.suspect(scope, DriftKind::Values, problem);
     }
+}
+
+/// Records that this version watches a copy. `begun` are the topics of which it has had records. If it is not known
+/// since the first of them, its source may have dropped or skipped rows for which it is the archive.
+pub async fn note_beginning(run: &Run, starts: &Offsets, begun: &BTreeSet<Arc<str>>) -> Result<()> {
+    let mut all = Vec::new();
+    for topic in BTreeSet::from_iter(starts.keys().map(|(topic, _)| topic)) {
+        let place = Place::new("", topic).in_sink(&run.job.connector);
+        if notes::read(&run.worker).watched.contains(&place) {
+            continue;
+        }
+
+        if begun.contains(topic) {
+            let text = "the copy is from an earlier version, and no comparison has found it without extra rows since";
+            let cause = Cause::new(notes::new_id(&run.worker), DriftKind::Archive, text, topic);
+            all.push((place.clone(), Note::Drift(cause)));
+        }
+        all.push((place, Note::Watched));
+    }
+
+    if all.is_empty() { Ok(()) } else { retry!(run, BROKERS, notes::write(&run.worker, &all)) }
 }
 
 /// Takes the positions of a copy's task after a join.
@@ -75,7 +91,8 @@ pub fn review_start(run: &Run, resolved: &Resolved, task: &dyn SinkTask, starts:
 pub async fn store_of_sink(run: &Run, is_copy: bool) -> Result<()> {
     let drifts = run.remarks().take_drifts().into_iter().filter(|_| is_copy);
     let all = Vec::from_iter(drifts.map(|Drift { scope, kind, cause }| {
-        (Place::new("", &scope).in_sink(&run.job.connector), note(run, kind, &cause, &scope))
+        let cause = Cause::new(notes::new_id(&run.worker), kind, &cause, &scope);
+        (Place::new("", &scope).in_sink(&run.job.connector), Note::Drift(cause))
     }));
 
     if all.is_empty() { Ok(()) } else { retry!(run, BROKERS, notes::write(&run.worker, &all)) }
@@ -89,8 +106,8 @@ pub struct DriftKeeper<'a> {
     known: BTreeSet<String>,
     /// The time of each table's last note of a cascade.
     cascaded_at: BTreeMap<String, Instant>,
-    /// By table, the scope and the topic of each notice that its copies may take over once it is listed.
-    noticed: BTreeMap<String, (String, String)>,
+    /// By table, the scope of each notice that its copies take over, once a listing shows that they can.
+    handed_over: BTreeMap<String, String>,
     /// The questions that the task is reviewing.
     asked: BTreeMap<Place, String>,
 }
@@ -102,7 +119,7 @@ impl<'a> DriftKeeper<'a> {
             resolved,
             known: BTreeSet::new(),
             cascaded_at: BTreeMap::new(),
-            noticed: BTreeMap::new(),
+            handed_over: BTreeMap::new(),
             asked: BTreeMap::new(),
         }
     }
@@ -140,22 +157,17 @@ impl<'a> DriftKeeper<'a> {
     }
 
     /// Consumers that are no copies are told once, or no acceptance would last.
-    fn report_cascade(&self, task: &dyn SourceTask, place: &Place, cause: &str, topic: &str) {
-        let sinks = Sinks::of(&self.run.worker);
-        let table = task.tables().iter().find(|table| table.name == place.table);
-        if table.is_none_or(SourceTable::is_repaired_unasked) && sinks.all_repair_themselves(topic) {
-            return;
-        }
-
-        let has_manual_copy = table.is_some_and(|table| sinks.has_manual_copy(topic, table));
+    fn report_cascade(&self, place: &Place, cause: &Cause, has_manual_copy: bool) {
         let is_told = |(other, last): &(Place, Cause)| other == place && last.kind == DriftKind::Cascade;
-        if has_manual_copy || !notes::read(&self.run.worker).drifts(topic).iter().any(is_told) {
+        let is_first = !notes::read(&self.run.worker).drifts(&cause.topic).iter().any(is_told);
+
+        if !cause.is_handed_over && (has_manual_copy || is_first) {
             let Place { source, table, .. } = place;
             let remedy = format!(
                 "`klamm connect repair {source} {table}` repairs its copies. If other consumers need these changes, \
                  let the application make them itself."
             );
-            self.run.remarks().record_drift(table, None, "cascade", cause.to_owned(), remedy);
+            self.run.remarks().record_drift(table, None, "cascade", cause.text.clone(), remedy);
         }
     }
 
@@ -163,6 +175,7 @@ impl<'a> DriftKeeper<'a> {
     fn take(&mut self, task: &dyn SourceTask) -> Vec<(Place, Note)> {
         let topic_of =
             |topic: &str| Course::of(&self.resolved.settings, topic).ok().map(|course| course.topic);
+        let mut sinks = None;
         let mut all = Vec::new();
 
         for Drift { scope, kind, cause } in self.run.remarks().take_drifts() {
@@ -184,13 +197,25 @@ impl<'a> DriftKeeper<'a> {
             for (table, topic) in tables {
                 let Some(topic) = topic_of(&topic) else { continue };
                 let place = Place::new(&self.run.job.connector, &table);
-                if is_cascade {
-                    self.cascaded_at.insert(scope.clone(), Instant::now());
-                    self.report_cascade(task, &place, &cause, &topic);
-                } else if !matches!(kind, DriftKind::Schema | DriftKind::Archive) {
-                    self.noticed.insert(table, (scope.clone(), topic.clone()));
+                let listed = task.tables().iter().find(|listed| listed.name == table);
+                let mut stored = Cause::new(notes::new_id(&self.run.worker), kind, &cause, &topic);
+                stored.is_manual = listed.is_some_and(|table| table.is_manual);
+
+                let has_notice = !matches!(kind, DriftKind::Schema | DriftKind::Archive)
+                    && self.run.remarks().find_drift(&scope).is_some();
+                if is_cascade || has_notice {
+                    let sinks = sinks.get_or_insert_with(|| Sinks::of(&self.run.worker));
+                    stored.is_handed_over = listed.is_none_or(SourceTable::is_repaired_unasked)
+                        && sinks.all_repair_themselves(&topic);
+
+                    if is_cascade {
+                        self.cascaded_at.insert(scope.clone(), Instant::now());
+                        self.report_cascade(&place, &stored, sinks.has_manual_copy(&stored));
+                    } else if stored.is_handed_over {
+                        self.handed_over.insert(table, scope.clone());
+                    }
                 }
-                all.push((place, note(self.run, kind, &cause, &topic)));
+                all.push((place, Note::Drift(stored)));
             }
         }
         all
@@ -204,12 +229,10 @@ impl<'a> DriftKeeper<'a> {
         }
 
         // The sinks report what they cannot repair.
-        if !self.noticed.is_empty() {
-            let mut sinks = None;
+        if !self.handed_over.is_empty() {
             for table in task.tables() {
-                if let Some((scope, topic)) = self.noticed.remove(&table.name)
-                    && table.is_repaired_unasked()
-                    && sinks.get_or_insert_with(|| Sinks::of(&self.run.worker)).all_repair_themselves(&topic)
+                if let Some(scope) =
+                    self.handed_over.remove(&table.name).filter(|_| table.is_repaired_unasked())
                 {
                     self.run.remarks().clear_drift(&scope);
                 }

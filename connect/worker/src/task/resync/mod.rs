@@ -12,9 +12,9 @@ mod site;
 mod source;
 mod upkeep;
 
-pub use engine::Consent;
+pub use engine::{Cause, Consent};
 pub(super) use {
-    drifts::{review_start, store_of_sink},
+    drifts::{note_beginning, review_start, store_of_sink},
     sink::CopyKeeper,
     source::SnapshotKeeper,
 };
@@ -56,6 +56,12 @@ pub(super) async fn store_rejections(run: &Run, skipped: &[&Origin]) -> klamm_co
 fn repairs_unasked(worker: &Worker, sink: &Settings) -> bool {
     let reset = ConsumerSettings::of(&worker.client_settings(sink, CONSUMER)).reset;
     keys::repairs_unasked(sink, reset == Reset::Latest)
+}
+
+/// `None` if it does not exist.
+fn source_allows_repairs(worker: &Worker, source: &str) -> Option<bool> {
+    let config = worker.configs.read().connectors().get(source).cloned()?;
+    Some(keys::repairs_unasked(&worker.settings.providers.resolve(&config).0, false))
 }
 
 /// The sink connectors of the cluster.
@@ -106,8 +112,21 @@ impl Sinks {
         self.reading(topic).next().is_some() && self.reading(topic).all(repairs)
     }
 
-    fn has_manual_copy(&self, topic: &str, table: &SourceTable) -> bool {
-        self.reading(topic).any(|sink| sink.replaces_rows && (table.is_manual || !sink.repairs_unasked))
+    /// True if neither connector of the copy has turned its repairs off.
+    pub fn repairs(&self, worker: &Worker, copy: &notes::Place) -> bool {
+        let is_willing = self.0.iter().any(|sink| sink.name == copy.sink && sink.repairs_unasked);
+        is_willing && source_allows_repairs(worker, &copy.source) == Some(true)
+    }
+
+    /// The copies that have a notice for this cause, and no repair.
+    pub fn manual_copies<'a>(&'a self, cause: &'a Cause) -> impl Iterator<Item = &'a String> {
+        let copies = self.reading(&cause.topic).filter(|sink| sink.keeps_copies);
+        copies.filter(|sink| cause.is_manual || !sink.repairs_unasked).map(|sink| &sink.name)
+    }
+
+    fn has_manual_copy(&self, cause: &Cause) -> bool {
+        self.reading(&cause.topic)
+            .any(|sink| sink.replaces_rows && (cause.is_manual || !sink.repairs_unasked))
     }
 
     /// True if the topic has sinks, and a resync reaches all of them.

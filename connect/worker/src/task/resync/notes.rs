@@ -159,12 +159,16 @@ pub enum Note {
     /// The source has sent records as the [writer](SourceTable::writer) that stands in the place of the table.
     Writer,
     Drift(Cause),
+    /// The drifts of the sink's topic are recorded.
+    Watched,
     /// A repair asks the source's task to review its table, and that answers with the same id.
     Question(String),
     Answer(String),
     /// A connector's last ones, each with its number and the text of its notices.
     Acceptances(Vec<(u64, String)>),
     AcceptedRows(AcceptedRows),
+    /// The ids of those for which a copy that is repaired only by a command shows no notice.
+    AcceptedCauses(BTreeSet<String>),
 }
 
 impl Note {
@@ -188,6 +192,8 @@ impl Note {
                 DriftKind::OtherDatabase => "drift by other database",
                 DriftKind::Archive => "drift of archive",
             },
+            Self::Watched => "watched",
+            Self::AcceptedCauses(_) => "accepted causes",
             Self::Question(_) => "question",
             Self::Answer(_) => "answer",
             Self::Acceptances(_) => "acceptances",
@@ -212,6 +218,8 @@ pub struct Board {
     drifts: BTreeMap<String, Vec<(Place, Cause)>>,
     /// The sinks that have served each of them.
     served: BTreeMap<String, BTreeSet<String>>,
+    pub watched: BTreeSet<Place>,
+    accepted_causes: BTreeMap<Place, BTreeSet<String>>,
     pub questions: BTreeMap<Place, String>,
     pub answers: BTreeMap<Place, String>,
     pub acceptances: BTreeMap<String, Vec<(u64, String)>>,
@@ -235,6 +243,8 @@ impl Board {
             Note::Rejection(id) => drop(self.rejections.insert(place, id)),
             Note::Writer => _ = self.writers.insert(place),
             Note::Drift(cause) => self.drifts.entry(cause.topic.clone()).or_default().push((place, cause)),
+            Note::Watched => _ = self.watched.insert(place),
+            Note::AcceptedCauses(ids) => drop(self.accepted_causes.insert(place, ids)),
             Note::Question(id) => drop(self.questions.insert(place, id)),
             Note::Answer(id) => drop(self.answers.insert(place, id)),
             Note::Acceptances(all) => drop(self.acceptances.insert(place.source, all)),
@@ -245,6 +255,20 @@ impl Board {
     /// Those of the topic's sources and of its sinks.
     pub fn drifts(&self, topic: &str) -> &[(Place, Cause)] {
         self.drifts.get(topic).map_or(&[], Vec::as_slice)
+    }
+
+    pub fn all_drifts(&self) -> impl Iterator<Item = &(Place, Cause)> {
+        self.drifts.values().flatten()
+    }
+
+    /// Returns the problem of a copy that no longer repairs itself, or never has, if its source has no notice for it.
+    pub fn describe_unrepaired(&self, copy: &Place, topic: &str) -> Option<String> {
+        let accepted = self.accepted_causes.get(copy);
+        let is_due =
+            |cause: &&Cause| cause.is_handed_over && accepted.is_none_or(|ids| !ids.contains(&cause.id));
+
+        let cause = self.open_causes(copy, topic).find(is_due)?;
+        Some(format!("the copy of {} is not repaired without a command: {}", copy.table, cause.text))
     }
 
     /// The drifts of a copy's table and of its sink.
@@ -408,6 +432,7 @@ pub async fn forget(worker: &Worker, connector: &str) -> Result<()> {
                 | Note::Answer(_)
                 | Note::Acceptances(_)
                 | Note::AcceptedRows(_)
+                | Note::AcceptedCauses(_)
         );
         if is_asked && (place.source == connector || place.sink == connector) {
             removals.push((place.key(note.kind()), None));

@@ -45,6 +45,7 @@ pub struct CopyKeeper<'a> {
     pub(super) run: &'a Run,
     pub(super) resolved: &'a Resolved,
     pub(super) task: &'a SharedTask,
+    is_copy: bool,
     /// It is a copy that repairs itself.
     pub(super) is_automatic: bool,
     /// The assigned topics, each with true if this task has its partition 0.
@@ -83,6 +84,7 @@ impl<'a> CopyKeeper<'a> {
             run,
             resolved,
             task,
+            is_copy,
             is_automatic: is_copy && repairs_unasked(&run.worker, &resolved.settings),
             topics,
             has_work: AtomicBool::new(false),
@@ -143,7 +145,10 @@ impl<'a> CopyKeeper<'a> {
             for (copy, _) in self.requests(&board) {
                 has_work |= board.verification(copy).is_none();
             }
-            for topic in self.topics.keys() {
+            for (topic, is_first) in &self.topics {
+                if *is_first && self.is_copy {
+                    self.show_unrepaired(&board, topic);
+                }
                 has_work |= self.is_automatic && board.unserved(sink, topic).next().is_some();
             }
             for (copy, Repair { upkeep, .. }) in board.repairs.iter().filter(|(copy, _)| copy.sink == *sink) {
@@ -208,9 +213,8 @@ impl<'a> CopyKeeper<'a> {
     async fn work(&self) -> Error {
         let mut attempts = BTreeMap::new();
         let mut upkeeper = Upkeeper::new(self);
+        sleep(REFRESH_INTERVAL).await;
         loop {
-            sleep(REFRESH_INTERVAL).await;
-            self.rounds.fetch_add(1, Relaxed);
             match self.work_once(&mut attempts, &mut upkeeper).await {
                 Err(error @ (Error::Restart(_) | Error::Unexpected(_))) => return error,
                 // The notes cannot be stored. The task's own calls show an outage of the brokers.
@@ -218,16 +222,21 @@ impl<'a> CopyKeeper<'a> {
                     tracing::warn!(%error, "a resync or a comparison will be repeated");
                     sleep(RETRY_PAUSE).await;
                 }
-                Ok(()) => {}
+                Ok(true) => tokio::task::yield_now().await,
+                Ok(false) => {
+                    sleep(REFRESH_INTERVAL).await;
+                    self.rounds.fetch_add(1, Relaxed);
+                }
             }
         }
     }
 
+    /// Returns true if it has ended a comparison or a repair, after which the next may be waiting.
     async fn work_once(
         &self,
         attempts: &mut BTreeMap<Place, u32>,
         upkeeper: &mut Upkeeper<'_>,
-    ) -> Result<()> {
+    ) -> Result<bool> {
         let board = notes::read(&self.run.worker);
         let mut in_repair = BTreeSet::new();
 
@@ -242,7 +251,7 @@ impl<'a> CopyKeeper<'a> {
         for (copy, request) in self.requests(&board) {
             if self.topics[&request.topic] && board.verification(copy).is_none() && !in_repair.contains(copy)
             {
-                return self.answer(copy, request).await;
+                return self.answer(copy, request).await.map(|()| true);
             }
         }
         upkeeper.work_once(&in_repair).await

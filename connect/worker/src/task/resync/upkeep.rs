@@ -6,9 +6,10 @@ use super::{
     neighbours,
     notes::{self, Board, Note, Place, Upkeep},
     sink::CopyKeeper,
+    source_allows_repairs,
 };
 use crate::worker::now_ms;
-use klamm_connect_api::{DriftKind, Error, Result, keys};
+use klamm_connect_api::{DriftKind, Error, Result};
 use klamm_connect_state::{State, Status};
 use klamm_connect_transforms::Course;
 use std::{
@@ -48,6 +49,24 @@ impl CopyKeeper<'_> {
         }
     }
 
+    /// For the topics of which the task has partition 0.
+    pub(super) fn show_unrepaired(&self, board: &Board, topic: &str) {
+        let sink = &self.run.job.connector;
+        for (table, _) in board.drifts(topic).iter().filter(|(_, cause)| cause.is_handed_over) {
+            let copy = table.in_sink(sink);
+            let is_manual = |_: &String| {
+                source_allows_repairs(&self.run.worker, &copy.source)
+                    .is_some_and(|allows| !allows || !self.is_automatic)
+            };
+
+            let notice = board.describe_unrepaired(&copy, topic).filter(is_manual).map(|problem| {
+                let names = format!("{sink} {}", copy.table);
+                (problem, format!("Run `klamm connect repair {names}`, or `klamm connect accept {names}`."))
+            });
+            self.show_repair(subject(&copy, "manual"), notice);
+        }
+    }
+
     pub(super) fn show_waiting(&self, board: &Board, copy: &Place, upkeep: &Upkeep) {
         let Place { source, table, sink } = copy;
         let report = upkeep.waiting(board.accepted_rows.get(copy));
@@ -75,11 +94,11 @@ impl<'a> Upkeeper<'a> {
         }
     }
 
-    /// Runs at most one repair. The copies `in_resync` wait for its end.
-    pub async fn work_once(&mut self, in_resync: &BTreeSet<Place>) -> Result<()> {
+    /// Runs at most one repair, and returns true then. The copies `in_resync` wait for its end.
+    pub async fn work_once(&mut self, in_resync: &BTreeSet<Place>) -> Result<bool> {
         let keeper = self.keeper;
         if !keeper.is_automatic {
-            return Ok(());
+            return Ok(false);
         }
 
         let sink = &keeper.run.job.connector;
@@ -109,17 +128,16 @@ impl<'a> Upkeeper<'a> {
             }
         }
 
-        let Some((_, copy, topic, causes)) = due.into_iter().min_by_key(|one| one.0) else { return Ok(()) };
-        let Ok(_turn) = keeper.run.worker.resyncs.verifications.try_acquire() else { return Ok(()) };
-        self.repair(&copy, topic, &causes).await
+        let Some((_, copy, topic, causes)) = due.into_iter().min_by_key(|one| one.0) else {
+            return Ok(false);
+        };
+        let Ok(_turn) = keeper.run.worker.resyncs.verifications.try_acquire() else { return Ok(false) };
+        self.repair(&copy, topic, &causes).await.map(|()| true)
     }
 
     fn is_due(&mut self, board: &Board, copy: &Place, causes: &[Cause]) -> bool {
         let worker = &self.keeper.run.worker;
-        let config =
-            (!causes.is_empty()).then(|| worker.configs.read().connectors().get(&copy.source).cloned());
-        let source = config.flatten().map(|config| worker.settings.providers.resolve(&config).0);
-        if !source.is_some_and(|settings| keys::repairs_unasked(&settings, false)) {
+        if causes.is_empty() || source_allows_repairs(worker, &copy.source) != Some(true) {
             if self.schedules.remove(copy).is_some() {
                 self.keeper.show_repair(subject(copy, "stalled"), None);
             }
@@ -178,13 +196,19 @@ impl<'a> Upkeeper<'a> {
                 let schedule = self.schedules.entry(copy.clone()).or_default();
                 schedule.fail(now_ms(), now_ms() - began_ms);
 
-                if schedule.failures >= QUIET_FAILURES {
+                if schedule.failures == QUIET_FAILURES {
                     let problem = format!(
                         "the copy of {} may differ ({texts}), and its repair fails: {error}",
                         copy.table
                     );
                     let remedy = "It keeps trying. Remove the cause, or set klamm.repair=manual.".to_owned();
-                    keeper.show_repair(subject(copy, "stalled"), Some((problem, remedy)));
+                    keeper.resolved.context.remarks.record_drift(
+                        topic,
+                        None,
+                        "failing repair",
+                        problem,
+                        remedy,
+                    );
                 }
                 return if matches!(error, Error::Restart(_) | Error::Unexpected(_)) {
                     Err(error)

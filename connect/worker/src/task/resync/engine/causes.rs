@@ -4,6 +4,8 @@ use super::Doubt;
 use klamm_connect_api::DriftKind;
 use serde::{Deserialize, Serialize};
 
+const TEXT_BYTES_MAX: usize = 500;
+
 /// The last drift of its kind in a table or a topic.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Cause {
@@ -12,6 +14,17 @@ pub struct Cause {
     pub kind: DriftKind,
     pub text: String,
     pub topic: String,
+    /// The source has no notice, because all its sinks repaired themselves at that time.
+    pub is_handed_over: bool,
+    /// See [`SourceTable::is_manual`](klamm_connect_api::SourceTable::is_manual).
+    pub is_manual: bool,
+}
+
+impl Cause {
+    pub fn new(id: String, kind: DriftKind, text: &str, topic: &str) -> Self {
+        let text = text[..text.floor_char_boundary(TEXT_BYTES_MAX)].to_owned();
+        Self { id, kind, text, topic: topic.to_owned(), is_handed_over: false, is_manual: false }
+    }
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -18,9 +18,9 @@ pub enum Consent {
 pub enum Doubt {
     /// The copy keeps deleted rows on purpose, for this reason.
     Archive(String),
-    OtherWriters,
     OtherDatabase,
-    /// Without consent, a repair does not even write.
+    /// With these two, a repair that nobody has asked for does not even write.
+    OtherWriters,
     Rewound,
     /// For this reason.
     HiddenRemoval(String),

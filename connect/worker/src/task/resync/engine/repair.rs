@@ -29,7 +29,8 @@ struct Repair<'a> {
     comparison: Comparison<'a>,
     scope: &'a Scope,
     consent: Option<Consent>,
-    is_rewound: bool,
+    /// Why it writes nothing.
+    obstacle: Option<Doubt>,
     refusal: Option<String>,
 }
 
@@ -47,7 +48,7 @@ pub async fn repair(
     }
 
     let comparison = Comparison::begin(site, source, scope, ignored, Depth::Values).await?;
-    let mut repair = Repair { comparison, scope, consent: mandate.consent, is_rewound: false, refusal: None };
+    let mut repair = Repair { comparison, scope, consent: mandate.consent, obstacle: None, refusal: None };
     if mandate.follows_schema {
         repair.show_schema().await?;
     }
@@ -76,11 +77,13 @@ impl Repair<'_> {
     }
 
     async fn may_write(&mut self) -> Result<bool> {
-        if self.consent.is_none() && !self.is_rewound {
+        if self.consent.is_none() && self.obstacle.is_none() {
+            // Then the copy's row may be the newer one.
             let doubts = self.comparison.source.review().await?.doubts;
-            self.is_rewound = doubts.iter().chain(&self.scope.doubts).any(|doubt| *doubt == Doubt::Rewound);
+            let mut all = doubts.iter().chain(&self.scope.doubts);
+            self.obstacle = all.find(|doubt| matches!(doubt, Doubt::Rewound | Doubt::OtherWriters)).cloned();
         }
-        Ok(!self.is_rewound)
+        Ok(self.obstacle.is_none())
     }
 
     async fn mend(&mut self, suspects: Vec<SinkRecord>) -> Result<()> {
@@ -174,9 +177,7 @@ impl Repair<'_> {
             return Err(Error::Retriable(format!("the copy has refused a row: {refusal}")));
         }
 
-        if self.is_rewound && report.left() > 0 && !doubts.contains(&Doubt::Rewound) {
-            doubts.push(Doubt::Rewound);
-        }
+        doubts.extend(self.obstacle.filter(|doubt| report.left() > 0 && !doubts.contains(doubt)));
         report.reasons = doubts.iter().map(Doubt::to_string).collect();
         report.reasons.extend(self.refusal.map(|refusal| format!("the copy has refused a row: {refusal}")));
 

@@ -447,12 +447,7 @@ async fn repair_through_kills(
 }
 
 fn standing(kinds: &[DriftKind]) -> Standing {
-    let cause = |kind: &DriftKind| Cause {
-        id: String::new(),
-        kind: *kind,
-        text: String::new(),
-        topic: String::new(),
-    };
+    let cause = |kind: &DriftKind| Cause::new(String::new(), *kind, "", "");
     Standing::of(&Vec::from_iter(kinds.iter().map(cause)), false)
 }
 
