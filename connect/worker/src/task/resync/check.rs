@@ -3,14 +3,14 @@
 use super::{
     course_of,
     drifts::CASCADE_WINDOW,
-    engine::{self, Cause, Cost, Doubt, Mandate, Scope},
+    engine::{self, Cause, Cost, Doubt, Mandate, Scope, Site, SourceRows},
     notes::{self, Board, Note, Place, Request},
     rows::TableRows,
     sink::{CopyKeeper, not_skipped},
     site::{self, TaskSite, copies},
 };
 use crate::worker::now_ms;
-use klamm_connect_api::{DriftKind, Error, Result, writer_name};
+use klamm_connect_api::{Depth, DriftKind, Error, Lookup, Result, writer_name};
 use klamm_connect_client::{CopyResync, CopyState, Verification, VerifyState};
 use klamm_connect_core::DataError;
 use klamm_connect_transforms::Course;
@@ -35,6 +35,26 @@ struct Outcome {
     cost: Cost,
 }
 
+/// The ends of the names of added fields that are the same in all records of a table.
+const CONSTANT_FIELDS: [&str; 5] = ["table", "schema", "db", "name", "connector"];
+
+/// A table whose key has the time or the offset of a record keeps each version of a row. A repair would add to them.
+async fn refuse_history(site: &mut dyn Site, rows: &mut dyn SourceRows, metadata: &[String]) -> Result<()> {
+    let mut varying = metadata.to_vec();
+    varying.retain(|name| !CONSTANT_FIELDS.iter().any(|end| name.ends_with(end)));
+    if varying.is_empty() {
+        return Ok(());
+    }
+
+    let first = rows.read_range(None, 1).await?.rows;
+    let lookups = site.look_up(&first, Depth::Keys).await.map_err(not_skipped)?;
+    let Some(Lookup::Upsert { key, .. }) = lookups.first() else { return Ok(()) };
+    match varying.iter().find(|name| engine::has_column(key, name)) {
+        Some(name) => Err(DataError(format!("its key has {name}, so it has a row for each record")).into()),
+        None => Ok(()),
+    }
+}
+
 impl CopyKeeper<'_> {
     /// Carries out a user's request.
     pub(super) async fn answer(&self, copy: &Place, request: &Request) -> Result<()> {
@@ -42,7 +62,7 @@ impl CopyKeeper<'_> {
 
         let mandate = |consent| {
             (
-                Mandate { consent: Some(consent), follows_schema: true, compares: true },
+                Mandate { consent: Some(consent), follows_schema: true, compares: true, is_repeated: false },
                 "it was requested".to_owned(),
             )
         };
@@ -114,6 +134,7 @@ impl CopyKeeper<'_> {
         rows.aim_at(&target, scope.is_archive());
 
         let mut site = TaskSite::new(self.run, self.resolved, self.task, &self.consumed, target, is_wanted)?;
+        refuse_history(&mut site, &mut rows, &ignored).await?;
         let found = match &order.repair {
             Some((mandate, _)) => engine::repair(&mut site, &mut rows, &scope, &ignored, mandate).await,
             None => engine::verify(&mut site, &mut rows, &scope, &ignored).await.map(|one| (one, Vec::new())),

@@ -161,6 +161,8 @@ pub enum Note {
     Drift(Cause),
     /// The drifts of the sink's topic are recorded.
     Watched,
+    /// A repair has given the copy keys that its topic may never have had.
+    UnloggedKeys,
     /// A repair asks the source's task to review its table, and that answers with the same id.
     Question(String),
     Answer(String),
@@ -192,6 +194,7 @@ impl Note {
                 DriftKind::OtherDatabase => "drift by other database",
                 DriftKind::Archive => "drift of archive",
             },
+            Self::UnloggedKeys => "unlogged keys",
             Self::Watched => "watched",
             Self::AcceptedCauses(_) => "accepted causes",
             Self::Question(_) => "question",
@@ -218,6 +221,7 @@ pub struct Board {
     drifts: BTreeMap<String, Vec<(Place, Cause)>>,
     /// The sinks that have served each of them.
     served: BTreeMap<String, BTreeSet<String>>,
+    pub unlogged_keys: BTreeSet<Place>,
     pub watched: BTreeSet<Place>,
     accepted_causes: BTreeMap<Place, BTreeSet<String>>,
     pub questions: BTreeMap<Place, String>,
@@ -243,6 +247,7 @@ impl Board {
             Note::Rejection(id) => drop(self.rejections.insert(place, id)),
             Note::Writer => _ = self.writers.insert(place),
             Note::Drift(cause) => self.drifts.entry(cause.topic.clone()).or_default().push((place, cause)),
+            Note::UnloggedKeys => _ = self.unlogged_keys.insert(place),
             Note::Watched => _ = self.watched.insert(place),
             Note::AcceptedCauses(ids) => drop(self.accepted_causes.insert(place, ids)),
             Note::Question(id) => drop(self.questions.insert(place, id)),

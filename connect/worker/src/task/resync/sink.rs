@@ -440,6 +440,7 @@ impl<'a> CopyKeeper<'a> {
             copies(&mut *self.task.lock().await)?.has_sole_writer(&course.topic, &name, false).await?;
         let scope = Scope {
             is_sole_writer,
+            has_unlogged_keys: board.unlogged_keys.contains(copy),
             may_be_empty: standing.may_be_empty,
             topic: topic.into(),
             writer: writer.clone(),
@@ -448,7 +449,16 @@ impl<'a> CopyKeeper<'a> {
             rows_max,
         };
         Ok((
-            Target { topics, topic_id, partitions, routed: course.topic, table, writer, former_writers },
+            Target {
+                copy: copy.clone(),
+                topics,
+                topic_id,
+                partitions,
+                routed: course.topic,
+                table,
+                writer,
+                former_writers,
+            },
             scope,
         ))
     }

@@ -2,7 +2,7 @@
 
 use super::{
     engine::{Author, BATCH_ROWS, Batch, PATIENCE, Site, Spans, lag},
-    notes::{self, Board},
+    notes::{self, Board, Note, Place},
 };
 use crate::{
     job::Run,
@@ -58,6 +58,7 @@ pub(super) use patiently;
 
 /// A copy, and what is known about its writers.
 pub struct Target {
+    pub copy: Place,
     /// The source's topic, and then the other topics of the sink that feed the table.
     pub topics: Vec<Str>,
     /// These two are of the first.
@@ -343,6 +344,13 @@ impl Site for TaskSite<'_> {
 
     async fn delete(&mut self, rows: &[RowId]) -> Result<()> {
         copies(&mut *self.take_lock()?)?.delete(&self.target.routed, rows).await
+    }
+
+    async fn note_unlogged_keys(&mut self) -> Result<()> {
+        if notes::read(&self.run.worker).unlogged_keys.contains(&self.target.copy) {
+            return Ok(());
+        }
+        notes::write(&self.run.worker, &[(self.target.copy.clone(), Note::UnloggedKeys)]).await
     }
 
     async fn stage(&mut self, records: Vec<SinkRecord>) -> Result<()> {

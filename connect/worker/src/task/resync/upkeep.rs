@@ -22,6 +22,8 @@ use tokio::time::Instant;
 const QUIET_FAILURES: u32 = 3;
 /// So does one that has waited this long.
 const WAIT_MAX_MS: i64 = 3_600_000;
+/// Each attempt lets foreign keys accept the rows of one more table.
+const REFUSALS_MAX: u32 = 6;
 const SEARCH_PAUSE_MIN: Duration = Duration::from_secs(2);
 const SEARCH_PAUSE_MAX: Duration = Duration::from_secs(600);
 
@@ -170,12 +172,13 @@ impl<'a> Upkeeper<'a> {
             .join(", and ");
         let follows_schema = causes.iter().any(|cause| cause.kind != DriftKind::Cascade);
         let compares = causes.iter().any(|cause| cause.kind != DriftKind::Schema);
+        let is_repeated = self.schedules.get(copy).is_none_or(|schedule| schedule.failures < REFUSALS_MAX);
         let id = notes::new_id(&keeper.run.worker);
         let order = Order {
             id: &id,
             topic,
             rate: None,
-            repair: Some((Mandate { consent: None, follows_schema, compares }, texts.clone())),
+            repair: Some((Mandate { consent: None, follows_schema, compares, is_repeated }, texts.clone())),
         };
 
         // A snapshot that begins meanwhile may come from another database.

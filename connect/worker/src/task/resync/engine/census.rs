@@ -287,7 +287,7 @@ impl<'a> Census<'a> {
 
                 if doomed.is_empty() && !self.has_read_history && rows.iter().any(|row| row.writer.is_none())
                 {
-                    self.history.is_complete = true;
+                    self.history.is_complete = !self.scope.has_unlogged_keys;
                     self.read(site, between(&Offsets::new(), &self.from), Stretch::History).await?;
                     self.has_read_history = true;
                     // The history finds no author for a row that a record has deleted meanwhile.

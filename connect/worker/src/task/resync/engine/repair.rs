@@ -14,7 +14,7 @@ use super::{
 };
 use crate::bugs::Bug;
 use klamm_connect_api::{Depth, Error, Result, SinkRecord};
-use klamm_connect_client::{CopyState, DifferenceKind, Verification, VerifyState};
+use klamm_connect_client::{CopyState, Difference, DifferenceKind, Verification, VerifyState};
 
 pub struct Mandate {
     /// `None` if nobody has asked for the repair.
@@ -23,6 +23,8 @@ pub struct Mandate {
     pub follows_schema: bool,
     /// False if that is all.
     pub compares: bool,
+    /// A refused row fails the repair, so that it is repeated. The row may need one of another table.
+    pub is_repeated: bool,
 }
 
 struct Repair<'a> {
@@ -59,7 +61,18 @@ pub async fn repair(
         let suspects = repair.comparison.find_suspects().await?;
         repair.mend(suspects).await?;
     }
-    repair.end().await
+    repair.end(mandate.is_repeated).await
+}
+
+/// True if a key such as `shop=a, id=7` has this column.
+pub fn has_column(key: &str, column: &str) -> bool {
+    key.split(", ")
+        .any(|part| part.split_once('=').is_some_and(|(name, _)| name.eq_ignore_ascii_case(column)))
+}
+
+/// True if its repair may store a key that no record has had.
+fn gives_key(Difference { kind, key, columns }: &Difference) -> bool {
+    *kind == DifferenceKind::Missing || columns.iter().any(|column| has_column(key, column))
 }
 
 impl Repair<'_> {
@@ -72,6 +85,10 @@ impl Repair<'_> {
         if !rows.is_empty() && self.may_write().await? {
             let first = self.comparison.compare(rows, true).await?;
             self.write(first).await?;
+        }
+        // The comparison finds a refused row again.
+        if self.refusal.take().is_some() {
+            self.comparison.report = Verification::default();
         }
         Ok(())
     }
@@ -117,6 +134,9 @@ impl Repair<'_> {
             if keys.is_empty() {
                 return Ok(());
             }
+            if keys.iter().any(|key| gives_key(&wrong[key].0)) {
+                comparison.site.note_unlogged_keys().await?;
+            }
             comparison.site.stage(keys.iter().map(|key| wrong[key].1.clone()).collect()).await?;
 
             let mut looked = Ok(());
@@ -147,7 +167,7 @@ impl Repair<'_> {
         }
     }
 
-    async fn end(mut self) -> Result<(Verification, Vec<Doubt>)> {
+    async fn end(mut self, is_repeated: bool) -> Result<(Verification, Vec<Doubt>)> {
         let comparison = &mut self.comparison;
         let surplus = comparison.find_extra_rows().await?;
         let mut doubts = Vec::new();
@@ -173,7 +193,7 @@ impl Repair<'_> {
 
         let mut report = self.comparison.report;
         // An extra row may have had the unique value of a refused one.
-        if let Some(refusal) = self.refusal.as_ref().filter(|_| report.deleted > 0) {
+        if let Some(refusal) = self.refusal.as_ref().filter(|_| is_repeated || report.deleted > 0) {
             return Err(Error::Retriable(format!("the copy has refused a row: {refusal}")));
         }
 

@@ -241,6 +241,10 @@ impl Site for Handle<'_> {
         Ok(Some(hash(&self.call()?.copy, &of_source.range)))
     }
 
+    async fn note_unlogged_keys(&mut self) -> Result<()> {
+        Ok(())
+    }
+
     async fn stage(&mut self, records: Vec<SinkRecord>) -> Result<()> {
         let mut world = self.call()?;
         let row = |SinkRecord { record, .. }: &SinkRecord| match (&record.key.value, &record.value.value) {
@@ -350,6 +354,7 @@ fn scope() -> Scope {
         former_writers: BTreeSet::new(),
         doubts: Vec::new(),
         is_sole_writer: false,
+        has_unlogged_keys: false,
         may_be_empty: false,
         rows_max: 1000,
     }
@@ -436,7 +441,8 @@ async fn repair_through_kills(
     scope: &Scope,
     consent: Option<Consent>,
 ) -> Result<Verification> {
-    let mandate = Mandate { consent, follows_schema: world.lock().roll(2) == 0, compares: true };
+    let mandate =
+        Mandate { consent, follows_schema: world.lock().roll(2) == 0, compares: true, is_repeated: false };
     world.lock().kills = 1;
     loop {
         match repair(&mut Handle(world), &mut Handle(world), scope, &[], &mandate).await {
