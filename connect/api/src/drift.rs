@@ -23,6 +23,14 @@ pub enum DriftKind {
     Archive,
 }
 
+/// A column of a source's table has another name.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Rename {
+    pub table: String,
+    pub from: String,
+    pub to: String,
+}
+
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Drift {
     /// The [name of the table](crate::SourceTable::name) in a source, and the Kafka topic in a sink.

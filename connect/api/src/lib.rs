@@ -26,7 +26,7 @@ pub use bookmark::{Bookmark, Gap, Start, Starts, Stored};
 pub use converter::{Converter, Surroundings, TopicSchemas};
 pub use copies::{Copies, CopyTable, Depth, Lookup, RowId, StoredRow, writer_name};
 pub use damage::Damage;
-pub use drift::{Drift, DriftKind};
+pub use drift::{Drift, DriftKind, Rename};
 pub use error::{Error, Result, with_causes};
 pub use log::{Log, LogId, Logs, Relation};
 pub use memory::{MemoryBudget, MemoryPool, MemoryShare, Reservation};

@@ -1,6 +1,6 @@
 //! The reports of a task about its data, while it goes on working.
 
-use crate::{Damage, Drift, DriftKind, Position, Result, SourceOffsets};
+use crate::{Damage, Drift, DriftKind, Position, Rename, Result, SourceOffsets};
 use std::{
     collections::BTreeMap,
     fmt,
@@ -66,6 +66,7 @@ struct Content {
     gauges: BTreeMap<Gauge, u64>,
     /// Those that the worker has not taken yet, each with its last cause.
     drifts: BTreeMap<(String, DriftKind), String>,
+    renames: Vec<Rename>,
 }
 
 struct Store {
@@ -132,6 +133,20 @@ impl Remarks {
     pub fn take_drifts(&self) -> Vec<Drift> {
         let drifts = std::mem::take(&mut self.lock().drifts);
         drifts.into_iter().map(|((scope, kind), cause)| Drift { scope, kind, cause }).collect()
+    }
+
+    /// A repair must know the former names of a column, because an SMT may hide it by one of them.
+    pub fn note_rename(&self, table: &str, from: &str, to: &str) {
+        self.lock().renames.push(Rename {
+            table: table.to_owned(),
+            from: from.to_owned(),
+            to: to.to_owned(),
+        });
+    }
+
+    #[must_use]
+    pub fn take_renames(&self) -> Vec<Rename> {
+        std::mem::take(&mut self.lock().renames)
     }
 
     /// Returns the problem of an incident from [`Remarks::record_drift`].

@@ -23,6 +23,7 @@ pub fn report_columns(
     for (column, change) in columns {
         if let ColumnChange::Renamed { from } = change {
             coverage::check_former_name(config, table, column, &format!("{table}.{from}"))?;
+            remarks.note_rename(&table.to_string(), from, column);
         }
     }
 

@@ -95,6 +95,12 @@ impl Stamp {
         self.altered.retain(|name, _| is_sent(name));
     }
 
+    /// True for a field that was added or renamed.
+    #[must_use]
+    pub fn has_altered(&self, field: &str) -> bool {
+        self.altered.contains_key(field)
+    }
+
     /// The present name of each renamed field, with its first one.
     pub fn renames(&self) -> impl Iterator<Item = (&str, &str)> {
         self.altered.iter().filter_map(|(name, (id, _))| match id {

@@ -129,7 +129,11 @@ impl Contract {
         }
 
         let mut changes = old.description.compare(&new.description);
-        changes.retain(|(_, change)| !matches!(change, ColumnChange::Renamed { .. }));
+        changes.retain(|(name, change)| {
+            let ColumnChange::Renamed { from } = change else { return true };
+            remarks.note_rename(&scan.input.name(), from, name);
+            false
+        });
         changes.retain(|(_, change)| !self.is_legacy || *change != ColumnChange::Converted);
         Ok((new, changes.into_iter().map(|(name, _)| name).collect()))
     }

@@ -10,7 +10,9 @@ use crate::{
     retry::{BROKERS, retry},
     worker::Resolved,
 };
-use klamm_connect_api::{Deletes, Drift, DriftKind, Offsets, Result, SinkTask, SourceTable, SourceTask};
+use klamm_connect_api::{
+    Deletes, Drift, DriftKind, Offsets, Rename, Result, SinkTask, SourceTable, SourceTask,
+};
 use klamm_connect_transforms::Course;
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -223,7 +225,18 @@ impl<'a> DriftKeeper<'a> {
 
     /// Follows a poll, and the events of its snapshots.
     pub async fn store(&mut self, task: &mut dyn SourceTask) -> Result<()> {
-        let all = self.take(task);
+        let mut all = self.take(task);
+        let mut renames = BTreeMap::new();
+        for Rename { table, from, to } in self.run.remarks().take_renames() {
+            let stored =
+                |place: &Place| notes::read(&self.run.worker).renames.get(place).cloned().unwrap_or_default();
+            renames
+                .entry(Place::new(&self.run.job.connector, &table))
+                .or_insert_with_key(stored)
+                .insert((from, to));
+        }
+        all.extend(renames.into_iter().map(|(place, names)| (place, Note::Renames(names))));
+
         if !all.is_empty() {
             retry!(self.run, BROKERS, notes::write(&self.run.worker, &all))?;
         }

@@ -161,6 +161,8 @@ pub enum Note {
     Drift(Cause),
     /// The drifts of the sink's topic are recorded.
     Watched,
+    /// Each former name of a column of the table, with the next one.
+    Renames(BTreeSet<(String, String)>),
     /// A repair has given the copy keys that its topic may never have had.
     UnloggedKeys,
     /// A repair asks the source's task to review its table, and that answers with the same id.
@@ -195,6 +197,7 @@ impl Note {
                 DriftKind::Archive => "drift of archive",
             },
             Self::UnloggedKeys => "unlogged keys",
+            Self::Renames(_) => "renames",
             Self::Watched => "watched",
             Self::AcceptedCauses(_) => "accepted causes",
             Self::Question(_) => "question",
@@ -222,6 +225,7 @@ pub struct Board {
     /// The sinks that have served each of them.
     served: BTreeMap<String, BTreeSet<String>>,
     pub unlogged_keys: BTreeSet<Place>,
+    pub renames: BTreeMap<Place, BTreeSet<(String, String)>>,
     pub watched: BTreeSet<Place>,
     accepted_causes: BTreeMap<Place, BTreeSet<String>>,
     pub questions: BTreeMap<Place, String>,
@@ -248,6 +252,7 @@ impl Board {
             Note::Writer => _ = self.writers.insert(place),
             Note::Drift(cause) => self.drifts.entry(cause.topic.clone()).or_default().push((place, cause)),
             Note::UnloggedKeys => _ = self.unlogged_keys.insert(place),
+            Note::Renames(all) => drop(self.renames.insert(place, all)),
             Note::Watched => _ = self.watched.insert(place),
             Note::AcceptedCauses(ids) => drop(self.accepted_causes.insert(place, ids)),
             Note::Question(id) => drop(self.questions.insert(place, id)),

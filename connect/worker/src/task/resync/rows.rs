@@ -46,6 +46,8 @@ pub struct TableRows<'a> {
     is_exact: bool,
     /// Those of the source and of the sink.
     hidden: [HiddenFields; 2],
+    /// That of the last rows.
+    stamp: Stamp,
     /// No SMT changes a value.
     may_hash: bool,
     /// It limits hashed rows only if a user has set it.
@@ -110,6 +112,7 @@ impl<'a> TableRows<'a> {
             of_source: pipeline(source)?,
             of_sink: pipeline(sink)?,
             is_exact,
+            stamp: Stamp::default(),
             hidden: [source, sink].map(|own| HiddenFields::of(&own.settings)),
             may_hash: course.is_some_and(|course| keeps_values(&sink.settings, &course.topic).is_some()),
             rate,
@@ -165,17 +168,29 @@ impl<'a> TableRows<'a> {
     }
 
     /// An SMT knows a column by its name, so a repair would copy all values of one that has been renamed.
-    fn check_hidden(&self, row: &Record) -> Result<()> {
-        let stamp = header_text(&row.headers, COLUMNS_HEADER).and_then(Stamp::parse).unwrap_or_default();
+    fn check_hidden(&self) -> Result<()> {
+        let board = notes::read(&self.run.worker);
+        let noted = board.renames.get(&self.copy.in_sink("")).into_iter().flatten();
+        let first_names = self.stamp.renames().map(|(name, first)| (first, name));
+        let renames = Vec::from_iter(noted.map(|(from, to)| (from.as_str(), to.as_str())).chain(first_names));
         let is_hidden = |name: &str| self.hidden.iter().any(|fields| fields.has(name));
 
-        match stamp.renames().find(|(name, first)| is_hidden(first) && !is_hidden(name)) {
-            Some((name, first)) => Err(Error::Fatal(format!(
-                "an SMT hides the column {first}, which was renamed to {name}. Add {name} to that SMT, or remove \
-                 {first} from it"
-            ))),
-            None => Ok(()),
+        // Each has a hidden name, and a later name of that column.
+        let mut heirs = Vec::from_iter(renames.iter().copied().filter(|(from, _)| is_hidden(from)));
+        let mut at = 0;
+        while let Some(&(hidden, name)) = heirs.get(at) {
+            if !is_hidden(name) && self.stamp.has_altered(name) {
+                return Err(Error::Fatal(format!(
+                    "an SMT hides the column {hidden}, which was renamed to {name}. Add {name} to that SMT, or remove \
+                     {hidden} from it"
+                )));
+            }
+
+            let later = renames.iter().filter(|(from, to)| *from == name && !heirs.contains(&(hidden, to)));
+            heirs.extend(Vec::from_iter(later.map(|(_, to)| (hidden, *to))));
+            at += 1;
         }
+        Ok(())
     }
 
     fn pace(&mut self, began: Instant, rows: u64, rate: Option<u32>) {
@@ -194,7 +209,9 @@ impl SourceRows for TableRows<'_> {
         self.pace(began, page.rows.len() as u64, self.rate.or(Some(DEFAULT_RATE)));
 
         if let Some(first) = page.rows.first().filter(|_| !self.is_exact) {
-            self.check_hidden(first)?;
+            self.stamp =
+                header_text(&first.headers, COLUMNS_HEADER).and_then(Stamp::parse).unwrap_or_default();
+            self.check_hidden()?;
         }
         let mut rows = Vec::with_capacity(page.rows.len());
         for row in page.rows {
@@ -236,6 +253,7 @@ impl SourceRows for TableRows<'_> {
 
         // Other tasks of the sink store their drifts too.
         notes::catch_up(worker).await?;
+        self.check_hidden()?;
         Ok(Standing::of(notes::read(worker).open_causes(self.copy, &self.topic), self.is_archive))
     }
 }

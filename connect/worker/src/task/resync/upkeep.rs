@@ -57,8 +57,7 @@ impl CopyKeeper<'_> {
         for (table, _) in board.drifts(topic).iter().filter(|(_, cause)| cause.is_handed_over) {
             let copy = table.in_sink(sink);
             let is_manual = |_: &String| {
-                source_allows_repairs(&self.run.worker, &copy.source)
-                    .is_some_and(|allows| !allows || !self.is_automatic)
+                !self.is_automatic || source_allows_repairs(&self.run.worker, &copy.source) != Some(true)
             };
 
             let notice = board.describe_unrepaired(&copy, topic).filter(is_manual).map(|problem| {

@@ -122,18 +122,20 @@ impl Repair<'_> {
         let mut size = wrong.len();
 
         loop {
-            let patches = comparison.patches;
             comparison.excuse_changed(&mut wrong).await?;
-            // A patch needs the row that the newer record writes.
-            if comparison.patches > patches {
-                await_sink(comparison.site, 0).await?;
-            }
-            let patches = comparison.patches;
-
-            let keys = Vec::from_iter(wrong.keys().take(size).cloned());
-            if keys.is_empty() {
+            if wrong.is_empty() {
                 return Ok(());
             }
+
+            // A large value needs the row that the newer record writes.
+            let ready = wrong.keys().filter(|key| !comparison.narrowed.contains(*key));
+            let keys = Vec::from_iter(ready.take(size).cloned());
+            if keys.is_empty() {
+                await_sink(comparison.site, 0).await?;
+                comparison.narrowed.clear();
+                continue;
+            }
+
             if keys.iter().any(|key| gives_key(&wrong[key].0)) {
                 comparison.site.note_unlogged_keys().await?;
             }
@@ -144,8 +146,7 @@ impl Repair<'_> {
                 looked = comparison.excuse_changed(&mut wrong).await.map(drop);
             }
             let is_safe = looked.is_ok()
-                && comparison.patches == patches
-                && keys.iter().all(|key| wrong.contains_key(key));
+                && keys.iter().all(|key| wrong.contains_key(key) && !comparison.narrowed.contains(key));
             let finished = comparison.site.finish(is_safe).await;
             let refusals = looked.and(finished)?;
 
@@ -154,6 +155,7 @@ impl Repair<'_> {
                 size = keys.len().div_ceil(2);
                 continue;
             }
+            size = size.saturating_mul(2);
 
             let (mut found, records): (Vec<_>, _) = keys.iter().filter_map(|key| wrong.remove(key)).unzip();
             // The row that shows the schema may have been equal.

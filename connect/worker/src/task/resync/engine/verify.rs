@@ -53,8 +53,8 @@ pub struct Comparison<'a> {
     hashed_key: Option<String>,
     /// Those whose hashes are equal, in their order.
     equal_ranges: Vec<KeyRange>,
-    /// Counts the times that a newer record has replaced a suspect's row in part.
-    pub patches: u64,
+    /// The keys whose findings a newer record has narrowed, until a repair takes them.
+    pub narrowed: BTreeSet<String>,
     pub report: Verification,
 }
 
@@ -112,7 +112,7 @@ impl<'a> Comparison<'a> {
             unhashed: 0,
             hashed_key: None,
             equal_ranges: Vec::new(),
-            patches: 0,
+            narrowed: BTreeSet::new(),
             report: Verification::default(),
         })
     }
@@ -120,6 +120,7 @@ impl<'a> Comparison<'a> {
     /// Step 1, until the table ends or the suspects fill their memory.
     pub async fn find_suspects(&mut self) -> Result<Vec<SinkRecord>> {
         self.ranges.clear();
+        self.narrowed.clear();
         let mut suspects = Vec::new();
         let mut bytes = 0;
 
@@ -281,7 +282,7 @@ impl<'a> Comparison<'a> {
                         if wrong.contains_key(&key) || newer.contains_key(&key) =>
                     {
                         match wrong.get_mut(&key).and_then(|finding| narrow(finding, unavailable)) {
-                            Some(has_changed) => self.patches += u64::from(has_changed),
+                            Some(has_changed) => self.narrowed.extend(has_changed.then_some(key)),
                             None => {
                                 wrong.remove(&key);
                                 newer.insert(key, Some(record));
