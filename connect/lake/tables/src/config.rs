@@ -148,7 +148,7 @@ const TABLE_KEYS: &[Key] = &[
     rows::RENAMES,
     rows::LOWERCASE,
     REVIEWED,
-    klamm_connect_api::keys::REPAIR,
+    klamm_connect_api::keys::SINK_REPAIR,
     TAKEOVER,
     REPLAY,
     DELETION_VECTORS,

@@ -92,7 +92,7 @@ pub const ALL: &[Key] = &[
     CREATE,
     EVOLVE,
     REVIEWED,
-    klamm_connect_api::keys::REPAIR,
+    klamm_connect_api::keys::SINK_REPAIR,
     BATCH,
     QUOTE,
     AIVEN_QUOTE,

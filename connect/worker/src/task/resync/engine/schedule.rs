@@ -9,6 +9,8 @@ const PAUSE_MIN_MS: i64 = 3_000;
 /// While causes keep coming, a repair waits for at least this time, and so many usual pauses.
 const BUSY_PAUSE_MIN_MS: i64 = 60_000;
 const BUSY_PAUSES: i64 = 20;
+/// That time before the first repair, whose cost is unknown.
+const FIRST_BUSY_PAUSE_MS: i64 = 600_000;
 const RETRY_FIRST_MS: i64 = 2_000;
 const RETRY_MAX_MS: i64 = 600_000;
 
@@ -52,7 +54,8 @@ impl Schedule {
         // The clock of another worker may be ahead.
         let is_rested = now_ms - last.ended_ms.min(self.first_ms) >= last.pause_ms();
         let is_quiet = now_ms - self.latest_ms >= QUIET_MS;
-        let is_overdue = now_ms - self.first_ms >= BUSY_PAUSE_MIN_MS.max(BUSY_PAUSES * last.pause_ms());
+        let least = if last.ended_ms == 0 { FIRST_BUSY_PAUSE_MS } else { BUSY_PAUSE_MIN_MS };
+        let is_overdue = now_ms - self.first_ms >= least.max(BUSY_PAUSES * last.pause_ms());
         now_ms >= self.retry_ms && ((is_rested && is_quiet) || is_overdue)
     }
 
@@ -91,7 +94,7 @@ mod tests {
         assert_eq!(repairs(|second| (2000..2010).contains(&second)), [2012]);
         assert_eq!(repairs(|second| [2000, 2005].contains(&second)), [2003, 2023]);
 
-        assert_eq!(repairs(|_| true).len(), 9);
+        assert_eq!(repairs(|_| true)[..2], [1600, 2001]);
         assert_eq!(repairs(|second| second % 5 == 0).len(), 3600 / 20);
     }
 }
