@@ -13,7 +13,7 @@ from confluent_kafka import ConsumerGroupTopicPartitions, KafkaException
 from confluent_kafka.schema_registry import SchemaRegistryClient
 from confluent_kafka.schema_registry.avro import AvroSerializer
 from confluent_kafka.serialization import MessageField, SerializationContext
-from harness import Process, Worker, ports, program
+from harness import Process, Worker, klamm, ports, program
 
 PLAIN_JSON = {"key.converter": "org.apache.kafka.connect.storage.StringConverter"}
 PLAIN_JSON |= {"value.converter": "org.apache.kafka.connect.json.JsonConverter"}
@@ -129,6 +129,11 @@ def follow_guide(folder, cluster, pages, changes, env=None):
 def losses(worker, name, kind):
     """The `misfits` or `notices` of a connector's tasks."""
     return [one for task in worker.tasks(name) for one in task.get("losses", {}).get(kind, [])]
+
+
+def accept(worker, name):
+    """Dismisses the stored notices of a connector, which must have some."""
+    klamm("connect", "accept", name, "--url", worker.url)
 
 
 def trace(worker, connector):

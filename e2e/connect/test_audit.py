@@ -176,8 +176,9 @@ def test_the_worker_records_each_route(tmp_path):
     send("POST", "/connectors/out/restart")
     send("PUT", "/connectors/out/config", config)
     send("PATCH", "/connectors/out/config", {"note": SECRET})
-    for job in ("resync", "verify"):
+    for job in ("resync", "verify", "repair"):
         send("POST", f"/connectors/out/{job}", {"tables": ["none"]}, "failed")
+    send("POST", "/connectors/out/accept", {"notice": SECRET})
     for action in ("topics/reset", "pause", "resume", "stop"):
         send("PUT", f"/connectors/out/{action}")
     eventually("the task has stopped", lambda: not tasks())

@@ -5,7 +5,6 @@ import re
 import pytest
 from cdc.capture import ATTENTION, Capture
 from cdc.databases import start_database
-from harness import Worker
 from replication.replicas import DatabaseCopy, LakeTable
 from replication.sources import Debezium
 from sink_helpers import trace
@@ -65,7 +64,7 @@ def test_an_incident_names_each_changed_column(capture):
 
 
 @pytest.mark.parametrize("kind", ["postgres", "mysql"])
-def test_a_new_snapshot_makes_copies_equal(tmp_path, cluster, capture):
+def test_repairs_make_copies_equal_and_publish_nothing(tmp_path, cluster, capture):
     topic = capture.topic()
     cluster.create_topic(topic, 3)
     lake = {"table_mode": "changes", "table_commit_interval_ms": 500}
@@ -75,10 +74,9 @@ def test_a_new_snapshot_makes_copies_equal(tmp_path, cluster, capture):
     def wait_until_equal(*names):
         rows = capture.database.query(f"select {', '.join(names)} from items")
         for replica in replicas:
-            replica.wait_until_equal(sinks, [dict(zip(names, row, strict=True)) for row in rows])
+            replica.wait_until_equal(capture.worker, [dict(zip(names, row, strict=True)) for row in rows])
 
-    capture.start({"klamm.reread.on.alter": True})
-    sinks = Worker(tmp_path / "sinks", cluster, [replica.connector for replica in replicas]).start()
+    capture.start(sinks=[replica.connector for replica in replicas])
     wait_until_equal("id", "again")
 
     alter(capture, HIDDEN[:2])
@@ -93,6 +91,7 @@ def test_a_new_snapshot_makes_copies_equal(tmp_path, cluster, capture):
     capture.worker.start()
     wait_until_equal("id", "again", "taken", "django", "computed", "late", "price")
     capture.wait_until_healthy()
+    assert sorted(capture.changes()) == [("r", id) for id in range(1, 10)]
 
 
 @pytest.mark.parametrize("kind", ["postgres"])

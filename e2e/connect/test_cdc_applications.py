@@ -23,9 +23,8 @@ GUIDE = Path(__file__).parents[2] / "docs/guides/debezium.md"
 # conda-forge's build has another default collation than Oracle's, with which a migration of Wagtail fails.
 MYSQL_OPTIONS = ["--default-time-zone=+00:00", "--character-set-server=utf8mb4"]
 MYSQL_OPTIONS += ["--collation-server=utf8mb4_0900_ai_ci"]
-# The settings of the guide that only tune or repair.
-OPTIONAL = {"table.exclude.list", "skipped.operations", "klamm.reread.on.alter", "klamm.reread.on.cascade"}
-OPTIONAL |= {"transforms.unwrap.delete.tombstone.handling.mode"}
+# The settings of the guide that only tune.
+OPTIONAL = {"table.exclude.list", "skipped.operations", "transforms.unwrap.delete.tombstone.handling.mode"}
 pytestmark = [
     pytest.mark.long,
     pytest.mark.parametrize("kind", ["postgres", "mysql-8.0"]),

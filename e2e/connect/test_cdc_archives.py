@@ -1,4 +1,4 @@
-"""Copies that have more rows than their source on purpose keep them in a resync."""
+"""Copies that have more rows than their source on purpose keep them in a repair and in a resync."""
 
 import json
 import re
@@ -16,7 +16,7 @@ pytestmark = pytest.mark.long
 
 TOPIC = "db.public.t"
 TABLE = "create table t (id int primary key, n int)"
-RESYNCS = {"klamm.reread.on.alter": True, "snapshot.mode": "when_needed"}
+RESYNCS = {"snapshot.mode": "when_needed"}
 CONVERT = "alter table t alter n type bigint using n + 1"
 
 
@@ -58,6 +58,17 @@ class Copies:
 
         eventually("the resync has reached the copies", has_ended)
 
+    def wait_for_repair(self):
+        """Returns when each copy has had its chance to delete unasked."""
+
+        def has_ended():
+            reports = self.worker.call("GET", "/connectors/source/repair")[1]["tables"]
+            ended = [report for report in reports if "was converted" in report.get("cause", "")]
+            assert len(ended) == 2 and not any(report["deleted"] for report in ended), json.dumps(reports)
+            return True
+
+        eventually("the copies are repaired", has_ended)
+
     def resync(self, names_copies=False, code=0):
         consent = [word for replica in self.replicas for word in ("--delete-in", replica.name) if names_copies]
         return connect(self.worker, "resync", "source", "public.t", "--execute", *consent, code=code)
@@ -74,7 +85,7 @@ def test_an_archive_without_delete_events(tmp_path, copies):
     copies.expect({1: 0, 2: 0})
 
     database.query(f"delete from t where id = 1; {CONVERT}")
-    copies.wait_for_resync()
+    copies.wait_for_repair()
     copies.expect({1: 0, 2: 1})
     assert "skipped.operations" in copies.resync(code=1)
     copies.expect({1: 0, 2: 1})
@@ -91,7 +102,7 @@ def test_an_archive_of_dropped_partitions(tmp_path, copies):
     copies.expect({1: 0, 2: 0})
 
     database.query(f"drop table old; {CONVERT}")
-    copies.wait_for_resync()
+    copies.wait_for_repair()
     assert "klamm.ignore.dropped.partitions" in copies.resync(code=1)
     copies.expect({1: 0, 2: 1})
 
@@ -104,7 +115,8 @@ def test_a_sink_without_delete_enabled(tmp_path, copies):
     copies.expect({1: 0, 2: 0})
 
     database.query(f"delete from t where id = 1; {CONVERT}")
-    copies.wait_for_resync()
+    copies.wait_for_repair()
+    copies.expect({1: 0, 2: 1}, [archive])
     copies.resync(code=1)
     copies.expect({1: 0, 2: 1}, [archive])
     copies.expect({2: 1}, [mirror])
@@ -116,7 +128,7 @@ def test_the_rows_of_another_shard(tmp_path, copies):
     copies.expect({1: 0, 2: 0})
 
     first.query(CONVERT)
-    copies.wait_for_resync()
+    copies.wait_for_repair()
     copies.expect({1: 1, 2: 0})
 
     copies.resync(names_copies=True)
@@ -188,7 +200,7 @@ def test_rows_that_have_outlived_their_deletes(tmp_path, copies, mode):
         connect(copies.worker, "verify", copy.name)
 
     database.query(CONVERT)
-    copies.wait_for_resync()
+    copies.wait_for_repair()
     assert "whose deletes are in the topic" in copies.resync(code=1)
     copies.expect({1: 0, 2: 1}, [copy])
 

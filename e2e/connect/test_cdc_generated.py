@@ -69,10 +69,11 @@ def test_generated_columns_arrive(replicas):
     expect(replicas, "posts", "id, total, loud, size, digest")
     assert any(b"loud=unknown-type+title=X;" in header for header in carried(replicas, "posts"))
 
+    published = replicas.cluster.count(replicas.topic("posts"))
     replicas.run("alter table posts add twice int generated always as (id * 2) stored")
-    replicas.wait_for_notice("klamm connect resync source public.posts")
-    resync(replicas.worker, replicas.database, ["posts"])
     expect(replicas, "posts", "id, total, twice")
+    wait_until_healthy(replicas.worker)
+    assert replicas.cluster.count(replicas.topic("posts")) == published
 
 
 def test_a_copy_that_generates_the_column_keeps_running(replicas):

@@ -4,7 +4,7 @@ import re
 
 import pytest
 from cdc.capture import ATTENTION, Capture
-from cdc.connectors import qualified
+from cdc.connectors import qualified, resync
 from cdc.databases import start_database
 from harness import Cluster, Worker
 from sink_helpers import trace
@@ -141,12 +141,13 @@ def test_a_mask_covers_statements_and_the_copy_of_an_online_schema_change(captur
 @pytest.mark.parametrize("kind", ["postgres", "mariadb"])
 def test_a_renamed_column_keeps_its_mask(capture):
     items = qualified(capture.database, "items")
-    capture.start({MASK: f"{items}.note", "klamm.reread.on.alter": True})
+    capture.start({MASK: f"{items}.note"})
 
     capture.run("alter table items rename column note to memo", "alter table items add n int default 7")
     capture.wait_until_failed("would publish it as .*items.memo")
     capture.worker.stop()
 
     capture.start({MASK: f"{items}.note,{items}.memo"})
+    resync(capture.worker, capture.database, ["items"])
     capture.wait("the snapshot has the new column", lambda: capture.events()[-1]["after"].get("n") == 7)
     assert {event["after"].get("memo", "***") for event in capture.events()} == {"***"}

@@ -1,13 +1,13 @@
-"""Random migrations, lost positions and kills inside resyncs. Each copy becomes equal again.
+"""Random migrations, expired topics, lost positions, and kills inside repairs and resyncs.
 
-That takes no manual step with the settings in `AUTOMATIC`, and `klamm connect resync` without them.
+Each copy becomes equal again. Only a lost position and a polling source need a command, which consents to deletes.
 """
 
 import random
 
 import pytest
 from cdc.bulk import CHUNKS, FIRST, STOPS, BulkWorkload
-from cdc.connectors import wait_until_healthy
+from cdc.connectors import resync, wait_until_healthy
 from cdc.databases import KINDS, start_database
 from cdc.relay import Relay
 from harness import Worker, eventually, klamm
@@ -15,8 +15,6 @@ from replication.driver import SEED, STEPS, Replication, create_replicas
 from replication.migrations import Migrations
 from replication.sources import Movable, ShortestCdc, ShortestPolling
 from test_jdbc import rows
-
-AUTOMATIC = {"klamm.reread.on.alter": True, "klamm.reread.on.cascade": True, "snapshot.mode": "when_needed"}
 
 
 class Pipeline:
@@ -30,11 +28,31 @@ class Pipeline:
 
         workloads = [*self.migrations, self.bulk]
         self.replicas = create_replicas(folder, self.source, database, workloads)
-        source = self.source.connector([one.table for one in workloads]) | relay.settings | CHUNKS | AUTOMATIC
+        source = self.source.connector([one.table for one in workloads]) | relay.settings | CHUNKS
+        source["snapshot.mode"] = "when_needed"
         sinks = [replica.connector for _, replica in self.replicas]
         self.worker = self.source.worker = Worker(folder / "worker", cluster, [source, *sinks]).start()
+        self.settled_resyncs = set()
+        self.has_lost_position = False
+
+    def consent(self):
+        """The log does not show why the rows have gone."""
+
+        def have_ended():
+            tables = self.worker.call("GET", "/connectors/source/resync")[1]["tables"]
+            new = [table for table in tables if table["id"] not in self.settled_resyncs and table["state"] == "sent"]
+            states = [copy["state"] for table in new for copy in table["copies"]]
+            assert len(states) == len(self.replicas) and set(states) <= {"waiting", "done"}, str(tables)
+            return {table["id"] for table in new}
+
+        self.settled_resyncs = eventually("the resyncs have reached the copies", have_ended)
+        sinks = [f"--delete-in={replica.name}" for _, replica in self.replicas]
+        klamm("connect", "repair", "source", "--execute", *sinks, "--url", self.worker.url, timeout=600)
+        self.has_lost_position = False
 
     def check(self):
+        if self.has_lost_position:
+            self.consent()
         for workload, replica in self.replicas:
             replica.wait_until_equal(self.worker, workload.rows())
         wait_until_healthy(self.worker)
@@ -62,6 +80,7 @@ class Pipeline:
             self.database.query("flush binary logs")
             eventually("the binlog is purged", purge)
         self.worker.start()
+        self.has_lost_position = True
 
     def kill_inside_resync(self):
         """Kills in the middle of the snapshot, and again before all copies have applied it."""
@@ -116,26 +135,47 @@ def test_copies_always_end_equal(tmp_path, cluster, kind):
             assert replica.differences(workload.rows()) == {}, replica.name
 
 
+def start_shortest(folder, cluster, kind, server):
+    database = start_database(folder / "database", server)
+    source = kind(folder, cluster, database)
+    migrations = [Migrations(source, SEED, 1), Migrations(source, SEED + 1, 3)]
+    pipeline = Replication(folder, source, database, migrations, tables=[])
+
+    pipeline.start()
+    pipeline.wait_until_equal()
+    return pipeline
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("server", KINDS)
+def test_no_command_is_needed_with_the_shortest_configuration(tmp_path, cluster, server):
+    pipeline = start_shortest(tmp_path, cluster, ShortestCdc, server)
+
+    def truncate():
+        for workload in pipeline.workloads:
+            workload.truncate()
+
+    events = [pipeline.source.crash, truncate, pipeline.expire_topics, pipeline.wait_until_repaired] * 2
+    migrate(pipeline.workloads, [*events, pipeline.kill_inside_repairs])
+    pipeline.wait_until_repaired()
+    klamm("connect", "verify", "source", "--url", pipeline.sinks.url, timeout=600)
+
+
 @pytest.mark.long
 @pytest.mark.parametrize("server", ["postgres", "mysql"])
-@pytest.mark.parametrize("kind", [ShortestCdc, ShortestPolling])
-def test_a_resync_suffices_with_the_shortest_configuration(tmp_path, cluster, kind, server):
-    database = start_database(tmp_path / "database", server)
-    source = kind(tmp_path, cluster, database)
-    migrations = [Migrations(source, SEED, 1), Migrations(source, SEED + 1, 3)]
-    pipeline = Replication(tmp_path, source, database, migrations, tables=[])
+def test_a_resync_suffices_for_what_no_poll_sees(tmp_path, cluster, server):
+    pipeline = start_shortest(tmp_path, cluster, ShortestPolling, server)
 
     def repair():
-        pipeline.resync(migrations)
+        sinks = [replica.name for _, replica in pipeline.replicas]
+        resync(pipeline.sinks, pipeline.source.database, pipeline.tables, sinks)
         pipeline.wait_until_equal()
 
         # Later changes need no command.
-        for workload in migrations:
+        for workload in pipeline.workloads:
             workload.insert()
             workload.update()
         pipeline.wait_until_equal()
 
-    pipeline.start()
-    pipeline.wait_until_equal()
-    migrate(migrations, [source.crash, repair] * 2)
+    migrate(pipeline.workloads, [pipeline.source.crash, repair] * 2)
     repair()

@@ -1,9 +1,13 @@
 """Migrations and restores: which of them repeat a table, and which must not."""
 
+import re
+
 import pytest
 from cdc.capture import ATTENTION, Capture
 from cdc.databases import start_database
+from harness import klamm
 from replication.replicas import LakeTable
+from sink_helpers import trace
 
 pytestmark = pytest.mark.long
 
@@ -13,10 +17,10 @@ def capture(tmp_path, cluster, kind):
     return Capture(tmp_path, cluster, start_database(tmp_path / "database", kind))
 
 
-def start_with_lake(capture, settings=None):
+def start_with_lake(capture):
     capture.cluster.create_topic(capture.topic(), 3)
     lake = LakeTable(capture.folder, capture.topic(), "Iceberg", table_mode="changes", table_commit_interval_ms=500)
-    capture.start(settings, [lake.connector])
+    capture.start(sinks=[lake.connector])
 
     def wait_until_equal(*names):
         rows = capture.database.query(f"select {', '.join(names)} from items")
@@ -105,16 +109,17 @@ def test_an_online_schema_change_is_its_alter_table(capture):
 
 
 @pytest.mark.parametrize("kind", ["mariadb"])
-def test_a_cascade_through_uncaptured_tables_starts_a_resync(capture):
+def test_a_cascade_through_uncaptured_tables_starts_a_repair(capture):
     capture.insert(2, 3)
     for child, parent in [("items", "orders"), ("orders", "customers")]:
         capture.create(parent, 3)
         capture.run(f"alter table {child} add foreign key (id) references {parent} (id) on delete cascade")
-    wait_until_equal = start_with_lake(capture, {"klamm.reread.on.cascade": True})
+    wait_until_equal = start_with_lake(capture)
 
     capture.run("delete from customers where id = 2")
     wait_until_equal("id")
     capture.wait_until_healthy()
+    assert sorted(capture.changes()) == [("r", 1), ("r", 2), ("r", 3)]
 
 
 @pytest.mark.parametrize("kind", ["postgres", "mariadb"])
@@ -129,15 +134,32 @@ def test_a_heartbeat_query_and_zero_dates_fail_no_check(capture):
     assert not capture.raised()
 
 
-@pytest.mark.parametrize(("kind", "verb"), [("postgres", "drop"), ("mariadb", "drop"), ("postgres", "truncate")])
-def test_the_rows_of_a_recreated_or_truncated_table_wait_for_consent(capture, verb):
-    def copies():
-        tables = capture.worker.call("GET", "/connectors/source/resync")[1]["tables"]
-        return [(copy["state"], copy["unconfirmed"]) for table in tables for copy in table["copies"]]
-
+def refill(capture, verb):
+    """Replaces the five rows of a table that has a lake by one."""
     capture.insert(2, 5)
-    start_with_lake(capture, {"klamm.reread.on.alter": True})
+    wait_until_equal = start_with_lake(capture)
 
     capture.run(f"{verb} table items", "create table if not exists items (id int primary key, note text)")
     capture.run("alter table items add size int default 7", "insert into items (id) values (9)")
-    capture.wait("the copy keeps its rows", lambda: copies() == [("waiting", 5)])
+    return wait_until_equal
+
+
+@pytest.mark.parametrize("kind", ["postgres", "mariadb"])
+def test_the_rows_of_a_recreated_table_wait_for_consent(capture):
+    wait_until_equal = refill(capture, "drop")
+    [lake] = set(capture.worker.call("GET", "/connectors")[1]) - {"source"}
+    capture.wait("the lake asks", lambda: re.search(r"\b5 rows.*may have been .*replaced", trace(capture.worker, lake)))
+    assert "t" not in [event["op"] for event in capture.events()]
+
+    command = "resync" if capture.is_postgres else "repair"
+    options = ["--execute", "--delete-in", lake, "--url", capture.worker.url]
+    assert "deleted 5" in klamm("connect", command, "source", "items", *options).stdout
+    wait_until_equal("id", "size")
+    capture.wait_until_healthy()
+
+
+@pytest.mark.parametrize("kind", ["postgres"])
+def test_the_rows_of_a_truncated_table_go_unasked(capture):
+    refill(capture, "truncate")("id", "size")
+    capture.wait_until_healthy()
+    assert sorted(capture.changes()) == [("c", 9), *(("r", id) for id in range(1, 6))]

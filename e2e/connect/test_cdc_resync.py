@@ -1,4 +1,4 @@
-"""Resync and verify from the command line, the console and a manifest."""
+"""Verify, repair and resync from the command line, the console and a manifest."""
 
 import html
 import json
@@ -84,20 +84,22 @@ def shop(tmp_path):
     return Shop(tmp_path)
 
 
+def without_times(text):
+    return " ".join(re.sub(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ", "(time)", text).split())
+
+
 def test_the_commands_of_the_guide(tmp_path, cluster, shop):
     shop.source["name"] = "shop"
     shop.copies = [shop.lake]
     worker = shop.start(tmp_path / "worker", cluster)
     shop.change_silently("delete from orders where id = 1; update orders set price = 0 where id = 2")
 
-    def words(text):
-        return " ".join(re.sub(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ", "SOME-TIME", text).split())
-
     steps = re.findall(r"^\$ klamm connect (.*)\n((?:[^$`].*\n)*)", GUIDE.read_text(), re.MULTILINE)
-    for (line, shown), code, rows in zip(steps, [1, 0, 0, 0, 0, 0], [100, 100, 99, 99, 99, 99], strict=True):
+    outcomes = [(1, 100, 100), (0, 100, 100), (0, 99, 100), (0, 99, 100), (0, 99, 100), (0, 99, 199)]
+    for (line, shown), (code, rows, records) in zip(steps, outcomes, strict=True):
         printed = connect(worker, *shlex.split(line, comments=True), code=code)
-        assert words(shown) in words(printed)
-        assert len(shop.lake.read()) == rows
+        assert without_times(shown) in without_times(printed)
+        assert (len(shop.lake.read()), cluster.count(TOPIC)) == (rows, records)
 
     assert "no table order " in connect(worker, "resync", "shop", "order", "--execute", code=1)
 
@@ -148,11 +150,11 @@ def test_a_row_of_an_application_needs_consent_in_the_console(tmp_path, cluster,
     assert post(do="verify") < 400
     wait_for_page("id=777 is only in the copy")
 
-    first = resync("does not show that this source wrote them")
+    first = resync("nothing shows that this source wrote")
     assert post(do="keep-rows", table="public.orders", id=first) < 400
     eventually("the notice ends", lambda: not trace(worker, shop.jdbc.name))
 
-    second = resync("an earlier resync has kept rows")
+    second = resync("an earlier resync or repair has kept rows")
     assert post(do="delete-rows", table="public.orders", id=first, sink=shop.jdbc.name) >= 400
     assert post(do="delete-rows", table="public.orders", id=second, sink=shop.jdbc.name) < 400
     shop.wait_until_equal()
@@ -160,21 +162,29 @@ def test_a_row_of_an_application_needs_consent_in_the_console(tmp_path, cluster,
 
 
 @pytest.mark.long
-def test_the_preview_warns_of_rows_whose_writer_has_expired(tmp_path, cluster, shop):
+def test_rows_whose_writer_has_expired_need_consent_in_a_table_of_the_user(tmp_path, cluster, shop):
+    shop.database.query(f"create table {shop.jdbc.name} (like orders including all)")
+    shop.jdbc.connector |= {"auto.create": False, "auto.evolve": False}
     shop.copies = [shop.jdbc]
     worker = shop.start(tmp_path / "worker", cluster)
     shop.change_silently("delete from orders where id = 1")
-    assert "no application" not in connect(worker, "resync", "source", "orders")
+    assert "--delete-in" not in connect(worker, "resync", "source", "orders")
 
     shop.database.query(f"insert into {shop.jdbc.name} values (777, 0)")
     admin = cluster.admin()
     for deletion in admin.delete_records([TopicPartition(TOPIC, 0, 1)]).values():
         deletion.result(60)
-    assert "check that no application has added" in connect(worker, "resync", "source", "orders")
+    assert "only with --delete-in" in connect(worker, "resync", "source", "orders")
+
+    assert "nothing shows that this source wrote" in connect(worker, "resync", "source", "orders", "--execute", code=1)
+    assert len(shop.jdbc.read()) == 101
+    connect(worker, "resync", "source", "orders", "--execute", "--delete-in", shop.jdbc.name)
+    shop.wait_until_equal()
 
 
 @pytest.mark.long
 def test_a_clean_comparison_clears_the_notice_of_the_source(tmp_path, cluster, shop):
+    shop.source["klamm.repair"] = "manual"
     worker = shop.start(tmp_path / "worker", cluster)
     shop.database.query("alter table orders alter price type int using abs(price)")
     eventually("the source warns", lambda: "may differ" in trace(worker, "source"))

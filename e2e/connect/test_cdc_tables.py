@@ -6,7 +6,7 @@ from contextlib import closing
 
 import pytest
 from cdc.capture import ATTENTION, Capture
-from cdc.connectors import NO_SCHEMAS, stored_offsets
+from cdc.connectors import NO_SCHEMAS, resync, stored_offsets
 from cdc.databases import numbers, start_database
 from harness import Worker
 from replication.replicas import LakeTable
@@ -33,31 +33,43 @@ def swap(capture, table, key):
 
 
 @pytest.mark.parametrize("kind", ["postgres", "mysql"])
-def test_the_lake_follows_a_replaced_table(tmp_path, cluster, capture):
+def test_the_lake_follows_a_replaced_table_after_consent(tmp_path, cluster, capture):
+    def expect(*ids):
+        lake.wait_until_equal(capture.worker, [{"id": id} for id in ids])
+
+    def consent():
+        capture.wait("the lake asks", lambda: f"--delete-in {lake.name}" in trace(capture.worker, lake.name))
+        assert len(lake.read()) == 2
+        resync(capture.worker, capture.database, ["items"], [lake.name])
+
     cluster.create_topic(capture.topic(), 3)
     lake = LakeTable(tmp_path, capture.topic(), "Iceberg", table_mode="changes", table_commit_interval_ms=500)
     capture.run("create table bare (id int)", "insert into bare values (1)")
     if capture.is_postgres:
         capture.run("alter table bare replica identity full", "create publication publication0 for all tables")
 
-    capture.start({"skipped.operations": "none"} | capture.including("items", "bare"))
-    sink = Worker(tmp_path / "sink", cluster, [lake.connector]).start()
-    lake.wait_until_equal(sink, [{"id": 1}])
+    capture.start({"skipped.operations": "none"} | capture.including("items", "bare"), [lake.connector])
+    expect(1)
 
     capture.run("alter table bare add primary key (id)", "drop table items")
     create(capture, "items", 2)
-    lake.wait_until_equal(sink, [{"id": 2}])
+    expect(1, 2)
+    consent()
+    expect(2)
     capture.wait("the old row has a key", lambda: any(row.key() for row in cluster.consume(capture.topic("bare"))))
 
     swap(capture, "fresh", 3)
     capture.worker.kill()
     capture.worker.start()
-    lake.wait_until_equal(sink, [{"id": 3}])
+    expect(2, 3)
+    consent()
+    expect(3)
 
     if not capture.is_postgres:
         swap(capture, "_items_gho", 4)
-        lake.wait_until_equal(sink, [{"id": 3}, {"id": 4}])
+        expect(3, 4)
     assert "replaced" not in trace(capture.worker, "source")
+    assert "t" not in [event["op"] for event in capture.events()]
 
 
 @pytest.mark.parametrize("kind", ["postgres", "mariadb"])
@@ -101,7 +113,8 @@ def test_grants_views_and_incidents(capture):
     capture.start()
     capture.run("rename table unseen to seen", "grant select on child to few")
     capture.wait_for(1, "child")
-    capture.wait_until_raised(ATTENTION, "child has a cascading foreign key")
+    capture.run("delete from items")
+    capture.wait_until_raised(ATTENTION, "may have cascaded to test.child")
 
     capture.run("drop table child", "create table child (id int primary key, ok boolean)")
     text = capture.wait_until_raised(ATTENTION, "child was replaced")

@@ -175,6 +175,7 @@ def test_a_source_and_a_copy_of_an_earlier_version_go_on(tmp_path, cluster, post
     postgres.query("alter table evolved drop b; alter table evolved rename a to b")
     wait_for_rows(postgres, "select b, b__old_1, b__old_2 from copy order by id", [(1, 2, 7), (3, 4, 7), (5, None, 6)])
     wait_until_quiet(worker)
+    assert cluster.count("evolved") == 1
 
 
 def test_a_snapshot_fills_the_value_that_an_earlier_update_left_out(tmp_path, cluster, postgres):
@@ -214,7 +215,7 @@ def test_several_tasks_follow_renames_and_new_keys(tmp_path, cluster, server, re
     cluster.create_topic("db.public.t", 3)
 
     copy = sink(target, topics="db.public.t", table_name_format="t_copy", pk_mode="record_key", tasks_max=3)
-    changes = connector(database, ["t"]) | {"klamm.reread.on.alter": True}
+    changes = connector(database, ["t"])
     worker = Worker(tmp_path, cluster, [changes, copy | UPSERT | Debezium.sink_settings]).start()
     wait_for_rows(target, "select count(*) from t_copy", [(30,)])
 

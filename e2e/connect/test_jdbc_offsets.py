@@ -82,7 +82,7 @@ def test_the_end_of_the_legacy_mapping_keeps_optional_fields_and_repeats_no_row(
     prepare(cluster, mysql, "+00:00")
     topics = {f"{kind}.storage.topic": kind for kind in ("config", "offset", "status")}
     worker = Worker(tmp_path, cluster, settings=topics | {"group.id": "workers"}).start()
-    config = connector(mysql, "table") | {"klamm.reread.on.alter": True}
+    config = connector(mysql, "table")
     worker.call("PUT", "/connectors/table/config", config)
     wait(lambda: cluster.count("table") == 1)
     assert worker.stop() == 0

@@ -7,7 +7,7 @@ from debezium.events import field, record
 from harness import Worker, eventually
 from replication.replicas import LakeTable
 from replication.sources import reset_offsets
-from sink_helpers import committed, trace
+from sink_helpers import accept, committed, trace
 from test_accounting import losses
 from test_jdbc import payloads, sink, source, wait_for_rows
 from test_schema_evolution import PLACEHOLDER, SERVERS, decimal, wait_for_complaint
@@ -53,7 +53,11 @@ def test_changed_values_outlast_kills_failures_and_fewer_tasks(tmp_path, cluster
     await_states(worker, "sink", "RUNNING", "RUNNING")
     assert counts() == [2]
 
-    worker.call("POST", "/connectors/sink/tasks/0/restart")
+    assert worker.call("POST", "/connectors/sink/tasks/0/restart")[0] < 300
+    cluster.produce("cents", [unchanged(2)])
+    eventually("a restart of a running task keeps them too", lambda: counts() == [3])
+
+    accept(worker, "sink")
     eventually("they are dismissed", lambda: counts() == [0])
     crash(worker)
     await_states(worker, "sink", "RUNNING", "RUNNING", "RUNNING")

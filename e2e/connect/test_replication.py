@@ -4,7 +4,7 @@ import re
 from functools import partial
 
 import pytest
-from cdc.databases import start_database
+from cdc.databases import KINDS, start_database
 from harness import eventually
 from replication.driver import Replication
 from replication.replicas import DatabaseCopy
@@ -28,24 +28,24 @@ def test_copies_end_equal_or_name_the_difference(tmp_path, cluster, kind, server
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("server", ["postgres", "mysql"])
+@pytest.mark.parametrize("server", KINDS)
 @pytest.mark.parametrize("kind", [ShortestCdc, ShortestPolling])
 def test_copies_end_equal_with_the_shortest_configuration(tmp_path, cluster, kind, server):
     database = start_database(tmp_path / "database", server)
     source = kind(tmp_path, cluster, database)
     pipeline = Replication(tmp_path, source, database)
 
-    pipeline.start()
+    # A repair would hide a wrong value that came with a record.
+    pipeline.start({"klamm.repair": "manual"})
     pipeline.wait_until_equal()
     pipeline.run([source.crash, source.crash, pipeline.rewind_sinks])
-
-    # A resync would hide a wrong value that came with a record.
     for workload, replica in pipeline.replicas:
         replica.wait_until_equal(source.worker, workload.published_rows(), workload.truncated)
 
-    if stale := [workload for workload in pipeline.workloads if workload.rewritten or workload.truncated]:
-        pipeline.resync(stale)
+    pipeline.start()
     pipeline.wait_until_equal()
+    pipeline.run([source.crash, pipeline.expire_topics, pipeline.kill_inside_repairs, pipeline.rewind_sinks])
+    pipeline.wait_until_repaired()
 
 
 def verify(pipeline):

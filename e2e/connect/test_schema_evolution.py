@@ -130,7 +130,9 @@ def test_a_possible_rename_is_named_until_it_is_reviewed(tmp_path, cluster, post
     cluster.produce("hard", [event(1, n=(INT, 5), at=fine)])
     expect(worker, replicas, id=[1, 2], n=[5, 6])
     for replica in replicas:
-        replica.dismiss_notice(worker)
+        setting, value = re.search(r"(schema.changes.reviewed)=(\d+)", replica.complaint(worker)).groups()
+        replica.configure(worker, {setting: value})
+        eventually(f"{replica.name} is healthy", lambda replica=replica: replica.complaint(worker) == "")
 
 
 def test_an_alias_renames_the_column_and_the_key_gets_columns(tmp_path, cluster, postgres):
@@ -287,10 +289,10 @@ def test_polling_follows_a_column_that_is_replaced_between_two_polls(tmp_path, c
 
     polling = Polling(tmp_path / "source", cluster, database)
     cluster.create_topic(polling.topic(table))
-    polling.start([table])
     replicas = [DatabaseCopy(database, polling.topic(table), polling.sink_settings)]
     replicas += [LakeTable(tmp_path, polling.topic(table), format, table_mode="upsert") for format in FORMATS]
-    worker = Worker(tmp_path / "sinks", cluster, [replica.connector for replica in replicas]).start()
+    connectors = [polling.connector([table]) | {"poll.interval.ms": 100}, *(replica.connector for replica in replicas)]
+    worker = Worker(tmp_path / "worker", cluster, connectors).start()
     expect(worker, replicas, id=[1, 2], b=[6, 6])
 
     for change, columns in [
@@ -300,6 +302,7 @@ def test_polling_follows_a_column_that_is_replaced_between_two_polls(tmp_path, c
     ]:
         database.query(f"alter table {table} {change}")
         expect(worker, replicas, id=[1, 2], **columns)
+    assert cluster.count(polling.topic(table)) == 2
 
 
 def test_a_truncate_that_only_seconds_order_is_reported(tmp_path, cluster):

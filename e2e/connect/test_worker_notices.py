@@ -5,7 +5,7 @@ import json
 import pytest
 import test_jdbc
 from harness import Cluster, Worker, eventually, klamm
-from sink_helpers import committed, losses, trace
+from sink_helpers import accept, committed, losses, trace
 from test_audit import ANN, Secured
 from test_restored_sinks import KEYS, SCHEMA
 from test_table_identity import backed_up, with_backup
@@ -48,7 +48,7 @@ def test_a_rewound_topic_is_reported_once_by_its_source_and_its_sink(tmp_path):
 
     for name in ("in", "out"):
         eventually(f"{name} reports it", lambda name=name: "lines was restored" in problems(worker, name))
-        worker.call("POST", f"/connectors/{name}/tasks/0/restart")
+        accept(worker, name)
         eventually("it is dismissed", lambda name=name: not problems(worker, name))
 
     await_lines(tmp_path, 4)

@@ -110,9 +110,9 @@ def test_the_table_of_a_cdc_pipeline_equals_its_database_after_a_failover(tmp_pa
     if kind == "postgres":
         assert "snapshot.mode=when_needed" in eventually("the source stops", lambda: failure(worker))
         assert worker.call("PUT", "/connectors/source/config", source | {"snapshot.mode": "when_needed"})[0] == 200
+        eventually("the table asks", lambda: "waits for consent" in str(worker.tasks(lake.name)))
+        klamm("connect", "resync", "source", "items", "--execute", "--delete-in", lake.name, "--url", worker.url)
     wait_for_table(worker)
 
     klamm("connect", "verify", lake.name, "--url", worker.url)
-    for name in ("source", lake.name):
-        assert worker.call("POST", f"/connectors/{name}/tasks/0/restart")[0] < 300
     wait_until_healthy(worker)

@@ -19,6 +19,7 @@ COLUMNS = """select attname || ' ' || atttypid::regtype from pg_attribute
 def start(folder, cluster, database):
     cluster.create_topic("evolved")
     own = {"insert_mode": "upsert", "pk_mode": "record_value", "pk_fields": "id", "auto_evolve": True}
+    # Only the earlier commits need this setting.
     connectors = [source(database, table_whitelist="evolved", klamm_reread_on_alter=True)]
     connectors.append(sink(database, topics="evolved", table_name_format="copy", **own))
     return Worker(folder, cluster, connectors).start()

@@ -5,12 +5,14 @@ KLAMM_REPLICATION_SEED is the first seed, and KLAMM_REPLICATION_STEPS the number
 
 import os
 import random
+from contextlib import closing, contextmanager
 from functools import partial
 
-from cdc.connectors import KLAMM_UP, resync
+from cdc.connectors import KLAMM_UP, wait_until_healthy
 from harness import Worker, eventually
+from replication.copies import expire, set_state
 from replication.replicas import DatabaseCopy, LakeTable
-from replication.sources import reset_offsets
+from replication.sources import reset_offsets, wait_for_last_row
 from replication.workload import Workload
 from sink_helpers import committed
 
@@ -18,6 +20,10 @@ SEED = int(os.environ.get("KLAMM_REPLICATION_SEED", "1"))
 STEPS = int(os.environ.get("KLAMM_REPLICATION_STEPS", "16"))
 # Whether the changes are hard, and the number of partitions.
 TABLES = [(False, 1), (False, 3), (True, 1)]
+LOCK_WAITS = {
+    "postgres": "select 1 from pg_locks where not granted",
+    "mysql": "select 1 from information_schema.innodb_trx where trx_state = 'LOCK WAIT'",
+}
 
 
 def create_replicas(folder, source, target, workloads):
@@ -39,6 +45,7 @@ class Replication:
     """The JDBC copies are in the database `target`."""
 
     def __init__(self, folder, source, target, more_workloads=(), tables=TABLES):
+        self.folder = folder
         self.source = source
         self.cluster = source.cluster
         self.workloads = [Workload(source.database, source, seed, *table) for seed, table in enumerate(tables, SEED)]
@@ -46,27 +53,81 @@ class Replication:
 
         self.replicas = create_replicas(folder, source, target, self.workloads)
         self.tables = [workload.table for workload in self.workloads]
-        sinks = [replica.connector for _, replica in self.replicas]
-        if source.is_shortest:
-            connectors = [source.connector(self.tables), *sinks]
-            self.sinks = source.worker = Worker(folder / "worker", self.cluster, connectors, KLAMM_UP)
+        self.sinks = None
+
+    def start(self, settings=None):
+        """All sinks get the `settings`. With the shortest configuration, it replaces a running worker."""
+        sinks = [replica.connector | (settings or {}) for _, replica in self.replicas]
+        if self.source.is_shortest:
+            assert not self.sinks or self.sinks.stop() == 0
+            connectors = [self.source.connector(self.tables), *sinks]
+            self.sinks = self.source.worker = Worker(self.folder / "worker", self.cluster, connectors, KLAMM_UP)
         else:
-            self.sinks = Worker(folder / "sinks", self.cluster, sinks)
-
-    def start(self):
-        if not self.source.is_shortest:
             self.source.start(self.tables)
+            self.sinks = Worker(self.folder / "sinks", self.cluster, sinks)
         self.sinks.start()
-
-    def resync(self, workloads):
-        """A copy needs consent to delete if it applies no deletes, or if its source has skipped a TRUNCATE."""
-        archived = [workload for workload in workloads if workload.truncated or not self.source.reads_log]
-        sinks = [replica.name for workload, replica in self.replicas if workload in archived]
-        resync(self.sinks, self.source.database, [workload.table for workload in workloads], sinks)
 
     def wait_until_equal(self):
         for workload, replica in self.replicas:
             replica.wait_until_equal(self.sinks, workload.rows())
+
+    def wait_until_repaired(self):
+        self.wait_until_equal()
+        wait_until_healthy(self.sinks)
+
+    @contextmanager
+    def missing(self, action):
+        """The records of all changes so far expire while the sinks are in the state of `action`."""
+        names = [replica.name for _, replica in self.replicas]
+        set_state(self.sinks, names, action)
+        yield
+
+        for workload in self.workloads:
+            if self.source.reads_log:
+                workload.insert()
+                workload.delete()
+            workload.update()
+            workload.insert()
+            wait_for_last_row(self.source, workload)
+            expire(self.cluster, self.source.topic(workload.table))
+        set_state(self.sinks, names, "resume")
+
+    def expire_topics(self):
+        with self.missing("pause"):
+            for workload in self.workloads:
+                workload.step()
+        self.insert_rows()
+
+    def insert_rows(self):
+        """A polling source has settled when its topic has the last row."""
+        for workload in self.workloads:
+            workload.insert()
+
+    def kill_inside_repairs(self):
+        """The topics are empty, so only a repair waits for a row of a JDBC copy, or writes a file of a lake."""
+        workload, copy = self.replicas[-3]
+        workload.insert()
+        self.wait_until_equal()
+
+        key = workload.ids.pop() if self.source.reads_log else workload.ids[-1]
+        change = "delete from {}" if self.source.reads_log else f"update {{}} set revision = {workload.next_number()}"
+        with closing(copy.database.connect()) as session:
+            with self.missing("stop"):
+                workload.run(f"{change.format(workload.table)} where id = {key}")
+                session.cursor().execute("begin")
+                session.cursor().execute(f"select * from {copy.name} where id = {key} for update")
+                files = set(self.folder.glob("*/tables/**/*.parquet"))
+
+            def has_written():
+                return set(self.folder.glob("*/tables/**/*.parquet")) - files
+
+            is_waiting = partial(copy.database.query, LOCK_WAITS[copy.database.kind.replace("mariadb", "mysql")])
+            eventually("a repair writes a file or waits", lambda: has_written() or is_waiting(), pause=0.01)
+            self.crash_sinks()
+            eventually("a repair waits for the row", is_waiting, pause=0.3)
+            self.sinks.kill()
+        self.sinks.start()
+        self.insert_rows()
 
     def crash_sinks(self):
         self.sinks.kill()

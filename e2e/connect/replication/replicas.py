@@ -1,7 +1,6 @@
 """The copies of a table, and their comparison with the original."""
 
 import datetime
-import re
 import struct
 from collections import Counter
 from decimal import Decimal
@@ -20,14 +19,14 @@ class Replica:
         raise NotImplementedError
 
     def complaint(self, worker):
-        """Returns what the health checks of a running task report."""
-        [task] = eventually(f"{self.name} has a task", lambda: worker.tasks(self.name))
-        if task["state"] == "FAILED":
-            raise RuntimeError(f"{self.name}: {task}")
+        """Returns what the health checks of its running tasks report."""
+        tasks = eventually(f"{self.name} has a task", lambda: worker.tasks(self.name))
+        if any(task["state"] == "FAILED" for task in tasks):
+            raise RuntimeError(f"{self.name}: {tasks}")
 
-        assert task["state"] == "RUNNING"
-        losses = task.get("losses") or {}
-        return " ".join(str(one) for kind in ("misfits", "notices") for one in losses.get(kind, []))
+        assert all(task["state"] == "RUNNING" for task in tasks)
+        losses = [task.get("losses") or {} for task in tasks]
+        return " ".join(str(one) for own in losses for kind in ("misfits", "notices") for one in own.get(kind, []))
 
     def differences(self, expected, truncated=()):
         """Returns an example for each column that differs. `TRUNCATE` stands for surplus rows from `truncated`."""
@@ -67,10 +66,8 @@ class Replica:
     def dismiss_notice(self, worker):
         def is_quiet():
             complaint = self.complaint(worker)
-            if found := re.search(r"(schema.changes.reviewed)=(\d+)", complaint):
-                self.configure(worker, {found[1]: found[2]})
-            elif "A restart of the task dismisses" in complaint:
-                worker.call("POST", f"/connectors/{self.name}/tasks/0/restart")
+            if complaint:
+                worker.call("POST", f"/connectors/{self.name}/accept", {})
             assert not complaint, complaint
             return True
 

@@ -64,7 +64,7 @@ class Polling(Source):
         return polling_connector(self.database, tables, own)
 
     def create_worker(self, tables):
-        own = {"poll.interval.ms": 100, "connection.backoff.ms": 200, "klamm.reread.on.alter": True}
+        own = {"poll.interval.ms": 100, "connection.backoff.ms": 200}
         return Worker(self.folder, self.cluster, [self.connector(tables) | own])
 
     def settle(self, workload):
