@@ -380,7 +380,7 @@ def test_three_wrong_rows_in_a_million(tmp_path, cluster, kind):
 @pytest.mark.parametrize("kind", KINDS[1:])
 def test_a_cascade_each_second_at_most_doubles_the_load(tmp_path, kind):
     """Both pipelines run at the same time. Each cascade changes 100 rows, which are spread over the table."""
-    seconds, rows, shops = 180, 100_000, 1000
+    seconds, rows, shops = 900, 100_000, 1000
     pipelines = {}
     for mode in ("manual", "auto"):
         cluster = Cluster(tmp_path / f"cluster-{mode}").start()
@@ -406,7 +406,6 @@ def test_a_cascade_each_second_at_most_doubles_the_load(tmp_path, kind):
     manual, auto = (copies.database.cpu_seconds() - was for copies, was in zip(pipelines.values(), before, strict=True))
     print(f"CPU time of the source's database: {manual:.2f} s with manual, {auto:.2f} s with auto")
 
-    copies = pipelines["auto"]
-    assert last_repairs(copies.worker), "no repair has run between the cascades"
+    assert last_repairs(pipelines["auto"].worker), "no repair has run between the cascades"
     assert auto <= 2 * manual
-    copies.expect()
+    pipelines["auto"].expect()

@@ -31,7 +31,7 @@ POSTGRES = COMMON | {
     "numeric": ["1", "1." + "0" * 40 + "1"],
     "money": ["12.34", "12.35"],
     "bit(10)": ["1000000001", "1000000000"],
-    "varbit(70)": ["1", "01"],
+    "varbit(70)": ["1", "11"],  # a record has no leading zeros, which is a limit in docs/guides/resync.md
     "varbit": ["1", "10"],
     "citext": ["Mixed", "mixed"],
     "bytea": ["\\x00", "\\x0000"],

@@ -192,6 +192,12 @@ impl CopyKeeper<'_> {
         } else {
             // Otherwise the next cascade would delete these rows. After polling, each deletion needs a command.
             state.has_kept_rows |= doubts != [Doubt::Polling];
+            // A resync fails if the key changes behind its snapshot. This has done all of its work but the deletion.
+            if state.report.state == CopyState::Failed && report.state == VerifyState::Different {
+                state.report.state = CopyState::Waiting;
+                state.report.unconfirmed = report.extra;
+                state.report.reasons.clone_from(&report.reasons);
+            }
         }
 
         let upkeep = &mut state.upkeep;
