@@ -139,6 +139,7 @@ mod tests {
                 .replace(r#","added":["cost"]"#, "")
                 .replace(r#","added":[]"#, "")
                 .replace(r#","has_cascade":false"#, "")
+                .replace(r#","has_cascade":null"#, "")
         );
 
         let items = super::TableName { database: "test".into(), table: "items".into() };

@@ -16,7 +16,10 @@ fn the_column_ids_of_f4136dd8_open_whole_and_none_is_used_again() {
 
     let definitions = fixture["definitions"].as_str().unwrap();
     let mut state = State::decode(definitions).unwrap();
-    assert_eq!(state.encode(), definitions.replace(r#","has_cascade":false"#, ""));
+    assert_eq!(
+        state.encode(),
+        definitions.replace(r#","has_cascade":false"#, "").replace(r#","has_cascade":null"#, "")
+    );
 
     let items = TableName { database: "test".into(), table: "items".into() };
     let old = state.catalog.table(&items).unwrap();
