@@ -7,11 +7,12 @@ import time
 import pytest
 from cdc.connectors import failure, stored_offsets, wait_until_healthy
 from cdc.databases import KINDS, kill_database, numbers, start_database
-from harness import Cluster, eventually
+from harness import Cluster, eventually, klamm
 from replication.copies import TABLE, Copies, expire, last_repairs, set_state, writing
 from replication.sources import polling_connector
 from sink_helpers import trace
 from test_jdbc_copies import connect
+from test_table_identity import backed_up, with_backup
 
 long = pytest.mark.long
 
@@ -246,6 +247,26 @@ def test_a_restored_database_takes_no_row_from_its_copies(tmp_path, cluster, kin
         copies.wait_for_notice(WAITS)
         eventually("each sink has had its repair", lambda: len(last_repairs(copies.worker)) == 2)
     copies.expect({1: 0, 2: 7 if mode == "initial" else 0, 3: 0, 4: 0})
+
+
+@long
+def test_copies_get_the_changes_that_a_restored_topic_has_lost(tmp_path):
+    cluster = with_backup(tmp_path)
+    copies = Copies(tmp_path, cluster)
+    copies.start()
+    copies.expect()
+    moment = backed_up(tmp_path)
+    backed_up(tmp_path)
+
+    set_state(copies.worker, copies.names(), "stop")
+    copies.run(*GAP)
+    copies.wait_for_records(5)
+    assert copies.worker.stop() == 0
+    klamm("topics", "restore", copies.topic, "--replace", "--time", moment, "-b", cluster.bootstrap)
+    assert cluster.count(copies.topic) == 3
+
+    copies.start()
+    copies.expect({1: 0, 2: 7, 3: 0, 4: 0})
 
 
 @long
