@@ -241,8 +241,9 @@ def test_a_restored_database_takes_no_row_from_its_copies(tmp_path, cluster, kin
 
     if mode == "initial":
         eventually("the source fails", lambda: failure(copies.worker))
-        eventually("each sink has tried", lambda: copies.worker.output().count("a repair will be repeated") >= 2, 900)
-        assert all(trace(copies.worker, name) for name in copies.names())
+        eventually("each sink knows of its gap", lambda: all(trace(copies.worker, name) for name in copies.names()))
+        assert "source is FAILED" in connect(copies.worker, "repair", "source", "--execute", code=1)
+        assert not [report for report in last_repairs(copies.worker).values() if report["state"] == "repaired"]
     else:
         copies.wait_for_notice(WAITS)
         eventually("each sink has had its repair", lambda: len(last_repairs(copies.worker)) == 2)
