@@ -129,6 +129,11 @@ def test_the_rows_of_another_shard(tmp_path, copies):
 
     first.query(CONVERT)
     copies.wait_for_repair()
+    copies.expect({1: 0, 2: 0})
+    for replica in copies.replicas:
+        eventually("the copy asks", lambda name=replica.name: "other sources write" in trace(copies.worker, name))
+
+    connect(copies.worker, "repair", "source", "--execute")
     copies.expect({1: 1, 2: 0})
 
     copies.resync(names_copies=True)
