@@ -169,10 +169,15 @@ fn may_feed(worker: &Worker, source: &str, sink: &Resolved) -> bool {
         || topics.iter().any(|topic| subscription.includes(&topic.as_str().into(), false) != Ok(false))
 }
 
-fn verification(copy: &Place, request: &Request, report: Option<&Verification>) -> Verification {
+/// A stored report does not name its copy.
+fn with_names(copy: &Place, topic: &str, report: Verification) -> Verification {
     let Place { source, table, sink } = copy.clone();
-    let report = report.cloned().unwrap_or_default();
-    Verification { id: request.id.clone(), source, table, sink, topic: request.topic.clone(), ..report }
+    Verification { source, table, sink, topic: topic.to_owned(), ..report }
+}
+
+fn verification(copy: &Place, request: &Request, report: Option<&Verification>) -> Verification {
+    let report = Verification { id: request.id.clone(), ..report.cloned().unwrap_or_default() };
+    with_names(copy, &request.topic, report)
 }
 
 pub async fn list_verifications(worker: &Worker, name: &str) -> Answer {
@@ -196,15 +201,7 @@ pub async fn list_repairs(worker: &Worker, name: &str) -> Answer {
     let board = notes::read(worker);
 
     let own = board.repairs.iter().filter(|(copy, _)| copy.sink == name || copy.source == name);
-    let reports = own.filter_map(|(copy, last)| {
-        let Place { source, table, sink } = copy.clone();
-        Some(Verification {
-            source,
-            table,
-            sink,
-            topic: last.upkeep.topic.clone(),
-            ..last.upkeep.report.clone()?
-        })
-    });
+    let reports = own
+        .filter_map(|(copy, last)| Some(with_names(copy, &last.upkeep.topic, last.upkeep.report.clone()?)));
     reply(200, json!({"tables": Vec::from_iter(reports)}))
 }

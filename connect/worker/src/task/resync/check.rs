@@ -14,6 +14,7 @@ use klamm_connect_api::{Depth, DriftKind, Error, Lookup, Result, writer_name};
 use klamm_connect_client::{CopyResync, CopyState, Verification, VerifyState};
 use klamm_connect_core::DataError;
 use klamm_connect_transforms::Course;
+use std::sync::Arc;
 use tokio::time::{Instant, sleep};
 
 pub struct Order<'a> {
@@ -27,7 +28,7 @@ pub struct Order<'a> {
 /// What a comparison or a repair has found.
 struct Outcome {
     /// The board and the causes from before its first read.
-    board: std::sync::Arc<Board>,
+    board: Arc<Board>,
     causes: Vec<Cause>,
     scope: Scope,
     report: Verification,

@@ -24,6 +24,10 @@ use tokio::time::Instant;
 /// A cascade so soon after a stored one needs no note. A repair lets this time pass before it reads.
 pub const CASCADE_WINDOW: Duration = Duration::from_secs(1);
 
+async fn write(run: &Run, all: &[(Place, Note)]) -> Result<()> {
+    if all.is_empty() { Ok(()) } else { retry!(run, BROKERS, notes::write(&run.worker, all)) }
+}
+
 /// The stored notice can be older than its note, if a task was killed between the two.
 fn recall(run: &Run, scope: &str) {
     let remarks = run.remarks();
@@ -50,7 +54,7 @@ pub async fn note_beginning(run: &Run, starts: &Offsets, begun: &BTreeSet<Arc<st
         all.push((place, Note::Watched));
     }
 
-    if all.is_empty() { Ok(()) } else { retry!(run, BROKERS, notes::write(&run.worker, &all)) }
+    write(run, &all).await
 }
 
 /// Takes the positions of a copy's task after a join.
@@ -97,7 +101,7 @@ pub async fn store_of_sink(run: &Run, is_copy: bool) -> Result<()> {
         (Place::new("", &scope).in_sink(&run.job.connector), Note::Drift(cause))
     }));
 
-    if all.is_empty() { Ok(()) } else { retry!(run, BROKERS, notes::write(&run.worker, &all)) }
+    write(run, &all).await
 }
 
 /// The source's half of a repair.
@@ -237,9 +241,7 @@ impl<'a> DriftKeeper<'a> {
         }
         all.extend(renames.into_iter().map(|(place, names)| (place, Note::Renames(names))));
 
-        if !all.is_empty() {
-            retry!(self.run, BROKERS, notes::write(&self.run.worker, &all))?;
-        }
+        write(self.run, &all).await?;
 
         // The sinks report what they cannot repair.
         if !self.handed_over.is_empty() {
@@ -255,7 +257,7 @@ impl<'a> DriftKeeper<'a> {
         if !task.is_reviewing() && !self.asked.is_empty() {
             let asked = std::mem::take(&mut self.asked).into_iter();
             let answers = Vec::from_iter(asked.map(|(copy, id)| (copy, Note::Answer(id))));
-            retry!(self.run, BROKERS, notes::write(&self.run.worker, &answers))?;
+            write(self.run, &answers).await?;
         }
         Ok(())
     }

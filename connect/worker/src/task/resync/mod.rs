@@ -1,4 +1,5 @@
-//! Resync, verify and repair (docs/internals/resync.md). The REST API, source tasks and sink tasks meet only in [`notes`].
+//! Resync, verify and repair (docs/internals/resync.md). The REST API, source tasks and sink tasks meet only in
+//! [`notes`].
 
 mod check;
 mod drifts;

@@ -1,5 +1,5 @@
-//! The algorithms of resync, verify and repair (docs/internals/resync.md). They reach topic, copy and source only through
-//! [`Site`] and [`SourceRows`], so the simulation runs them unchanged.
+//! The algorithms of resync, verify and repair (docs/internals/resync.md). They reach topic, copy and source only
+//! through [`Site`] and [`SourceRows`], so the simulation runs them unchanged.
 
 mod causes;
 mod census;
