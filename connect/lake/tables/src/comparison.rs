@@ -16,11 +16,14 @@ use crate::{
     rows::{Compared, KEY, REST, Sealed, Typed, cells, escape},
     table::Table,
 };
-use arrow_array::RecordBatch;
+use arrow_array::{ArrayRef, RecordBatch};
 use klamm_connect_api::MemoryBudget;
 use klamm_connect_columns::{Datum, Shape, json};
 use klamm_registry_formats::json::Number;
-use std::collections::{BTreeSet, HashMap, HashSet};
+use std::{
+    collections::{BTreeSet, HashMap, HashSet},
+    fmt::Write,
+};
 
 pub struct Expected<'a> {
     /// The key of the stored row.
@@ -77,13 +80,15 @@ impl Comparison {
         needs_columns: bool,
     ) -> Result<Vec<Vec<String>>> {
         let values: Vec<_> = expected.iter().map(|one| &one.row.value).collect();
-        let fields: BTreeSet<_> = expected.iter().flat_map(Expected::fields).collect();
+        let alike = expected.chunk_by(|one, next| one.fields().eq(next.fields()));
+        let fields: BTreeSet<_> = alike.flat_map(|rows| rows[0].fields()).collect();
         let (sealed, compared) = table.rows()?.preview(&values, &fields)?;
 
         let places = expected.iter().map(|one| table.keys.find(&[one.id], table.state()));
         let places = places.collect::<Result<Vec<_>>>()?;
         self.hash_files(table, &places, &sealed, &compared).await?;
 
+        let wanted = Cells::new(&sealed.batch, &compared)?;
         let mut differing = vec![Vec::new(); expected.len()];
         let mut suspects: HashMap<Digest, Vec<usize>> = HashMap::new();
         for (row, places) in places.iter().enumerate() {
@@ -94,22 +99,21 @@ impl Comparison {
                 continue;
             };
 
-            let values = read_values(&sealed.batch, row, &compared)?;
-            if self.hashes.get(hash(self.files[file], at, &values))?.is_empty() {
+            if self.hashes.get(wanted.hash(row, self.files[file], at)?)?.is_empty() {
                 suspects.entry(expected[row].id).or_default().push(row);
             }
         }
 
         let keys: Vec<_> = suspects.keys().copied().collect();
         for batch in read_stored(table, &sealed, &keys).await? {
-            let columns = KafkaColumns::new(&batch)?;
+            let (columns, cells) = (KafkaColumns::new(&batch)?, Cells::new(&batch, &compared)?);
 
             for at in 0..batch.num_rows() {
-                let stored = read_values(&batch, at, &compared)?;
+                let stored = cells.read(at)?;
                 for &row in
                     columns.key(at).and_then(|key| suspects.get(&digest(&[key]))).into_iter().flatten()
                 {
-                    let wanted = read_values(&sealed.batch, row, &compared)?;
+                    let wanted = wanted.read(row)?;
                     let changed = (0..compared.len()).filter(|&field| {
                         !expected[row].is_same(&compared[field].field, &stored[field], &wanted[field])
                     });
@@ -123,10 +127,9 @@ impl Comparison {
         for (at, Compared { field, .. }) in
             compared.iter().enumerate().filter(|(_, one)| needs_columns && one.column.is_none())
         {
+            let cell = Cells::new(&sealed.batch, &compared[at..=at])?;
             for (row, differing) in differing.iter_mut().enumerate() {
-                if !differing.contains(field)
-                    && read_values(&sealed.batch, row, &compared[at..=at])? == ["null"]
-                {
+                if !differing.contains(field) && cell.read(row)? == ["null"] {
                     differing.push(field.clone());
                 }
             }
@@ -162,9 +165,9 @@ impl Comparison {
             while let Some(batch) = input.next().await? {
                 let batch = table.conform(batch, &file.partition, &schema, None)?;
 
-                let mut entries = Vec::new();
+                let (cells, mut entries) = (Cells::new(&batch, compared)?, Vec::new());
                 for (at, row) in (0..batch.num_rows()).zip(&mut rows) {
-                    let hash = hash(number, row.into(), &read_values(&batch, at, compared)?);
+                    let hash = cells.hash(at, number, row.into())?;
                     entries.push((hash, Entry { file: number, row, payload: Payload::Alias(hash) }));
                 }
                 self.hashes.extend(entries)?;
@@ -178,20 +181,48 @@ impl Comparison {
     }
 }
 
-fn hash(file: u32, position: u64, values: &[String]) -> Digest {
-    digest(&[&file.to_be_bytes(), &position.to_be_bytes(), values.join(",").as_bytes()])
+/// The compared columns of a batch.
+struct Cells<'a> {
+    batch: &'a RecordBatch,
+    rest: usize,
+    /// Each with the name of its field in the rest.
+    columns: Vec<(String, Option<&'a ArrayRef>)>,
 }
 
-/// Returns each value as JSON. The rest counts only where there is no cell, because a wider type leaves none.
-fn read_values(batch: &RecordBatch, row: usize, compared: &[Compared]) -> Result<Vec<String>> {
-    let rest = read_rest(batch, batch.schema_ref().index_of(REST)?, row)?;
-
-    let read = |Compared { field, column }: &Compared| {
-        let column = column.as_ref().and_then(|name| batch.column_by_name(name));
-        Ok(match column.map(|column| cells::read(column, row)).transpose()? {
-            None | Some(Datum::Null) => rest.get(&escape(field)).unwrap_or(&Datum::Null).to_string(),
-            Some(cell) => cell.to_string(),
+impl<'a> Cells<'a> {
+    fn new(batch: &'a RecordBatch, compared: &[Compared]) -> Result<Self> {
+        let locate = |Compared { field, column }: &Compared| {
+            (escape(field), column.as_ref().and_then(|name| batch.column_by_name(name)))
+        };
+        Ok(Self {
+            batch,
+            rest: batch.schema_ref().index_of(REST)?,
+            columns: compared.iter().map(locate).collect(),
         })
-    };
-    compared.iter().map(read).collect()
+    }
+
+    /// The rest counts only where there is no cell, because a wider type leaves none.
+    fn visit(&self, row: usize, mut visit: impl FnMut(&Datum<'_>)) -> Result<()> {
+        let rest = read_rest(self.batch, self.rest, row)?;
+
+        for (name, column) in &self.columns {
+            match column.map(|column| cells::read(column, row)).transpose()? {
+                None | Some(Datum::Null) => visit(rest.get(name).unwrap_or(&Datum::Null)),
+                Some(cell) => visit(&cell),
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns each value as JSON.
+    fn read(&self, row: usize) -> Result<Vec<String>> {
+        let mut values = Vec::new();
+        self.visit(row, |value| values.push(value.to_string())).map(|()| values)
+    }
+
+    fn hash(&self, row: usize, file: u32, position: u64) -> Result<Digest> {
+        let mut text = String::with_capacity(1024);
+        self.visit(row, |value| _ = write!(text, "{value},"))?;
+        Ok(digest(&[&file.to_be_bytes(), &position.to_be_bytes(), text.as_bytes()]))
+    }
 }
