@@ -56,7 +56,13 @@ pub async fn apply_record(writer: &mut Writer, envelope: &Envelope<'_>, change: 
 pub fn notices(writer: &Writer) -> String {
     let remarks = Remarks::default();
     writer.remark_on_keys("t", &remarks);
-    remarks.read().notices.into_values().map(|notice| notice.problem).collect()
+    let remarked = remarks.read();
+    remarked
+        .notices
+        .into_values()
+        .chain(remarked.damage.incidents.into_values())
+        .map(|one| one.problem)
+        .collect()
 }
 
 /// Returns the events of a table whose primary key changes twice, and the numbers of those that wrote its last rows.
@@ -213,7 +219,11 @@ async fn check_upserts(keys: &[Vec<u8>], wanted: &[i64], has_notice: bool) {
 
         writer.commit().await.unwrap();
         assert_eq!(stored_offsets(&config, "t").await, wanted, "{keys:?}");
-        assert_eq!(!notices(&writer).is_empty(), has_notice, "{keys:?}");
+
+        let remarks = Remarks::default();
+        writer.remark_on_keys("t", &remarks);
+        open(&config).await.unwrap().remark_on_keys("t", &remarks);
+        assert_eq!(!remarks.read().damage.incidents.is_empty(), has_notice, "{keys:?}");
     }
 }
 

@@ -51,39 +51,43 @@ impl Writer {
                 .state_fact("key index", if self.table.keys.has_spilled() { "on disk" } else { "in memory" });
         }
 
-        match self.describe_unmatched(table) {
-            Some((problem, remedy)) => remarks.notify(UNMATCHED, problem, remedy),
+        let describe = |rows: u64, cause: &str| {
+            format!("{rows} rows of {table} {cause}, so updates add a second row and deletes miss them")
+        };
+        match self.find_rows_without_key() {
+            Some((rows, key)) => remarks.notify(
+                UNMATCHED,
+                describe(rows, &format!("have no value for the primary key ({key})")),
+                "Run `klamm connect repair SINK`, unless a repair is under way. With a source on Java, take a new \
+                 snapshot, and delete the rows whose `_kafka_key` has the former columns.",
+            ),
             None => remarks.withdraw(UNMATCHED),
+        }
+
+        // Only a record shows this, so a later task could not find it again.
+        let count = |form: &usize| self.table.keys.count_rows(*form, self.table.state());
+        let rows = self.key_schemas.unmatched.iter().map(count).sum();
+        if rows > 0 && self.changes.is_none() {
+            remarks.record_drift(
+                &self.table.evolution.topic,
+                None,
+                UNMATCHED,
+                describe(rows, "have a key whose schema does not match that of later records"),
+                "With a native source, run `klamm connect repair SINK`. With others, if a key field was renamed, \
+                 set `table.column.renames` and rebuild the table. Otherwise produce a tombstone for each key with \
+                 the former schema.",
+            );
         }
     }
 
-    fn describe_unmatched(&self, table: &str) -> Option<(String, &'static str)> {
+    /// Returns their number, and the columns of that key.
+    fn find_rows_without_key(&self) -> Option<(u64, String)> {
         let keys = &self.table.keys;
-        let state = self.table.state();
-        let (_, current) = keys.newest()?;
+        let (_, current) = keys.newest().filter(|_| self.changes.is_some())?;
 
-        let (rows, cause, remedy) = if self.changes.is_some() {
-            // Deletions leave no row that would show their key.
-            let forms = self.last_form.into_iter().chain([current]);
-            let (rows, form) = forms.map(|form| (keys.count_unmatched(form, state), form)).max()?;
-            let cause =
-                format!("have no value for the primary key ({})", keys.forms.all[form].set().join(", "));
-            let remedy = "Run `klamm connect repair SINK`, unless a repair is under way. With a source on \
-                          Java, take a new snapshot, and delete the rows whose `_kafka_key` has the former columns.";
-            (rows, cause, remedy)
-        } else {
-            let rows = self.key_schemas.unmatched.iter().map(|form| keys.count_rows(*form, state)).sum();
-            let remedy = "With a native source, run `klamm connect repair SINK`. With others, if a key field \
-                          was renamed, set `table.column.renames` and rebuild the table. Otherwise produce a \
-                          tombstone for each key with the former schema, and then restart the task.";
-            (rows, "have a key whose schema does not match that of later records".to_owned(), remedy)
-        };
-
-        (rows > 0).then(|| {
-            (
-                format!("{rows} rows of {table} {cause}, so updates add a second row and deletes miss them"),
-                remedy,
-            )
-        })
+        // Deletions leave no row that would show their key.
+        let forms = self.last_form.into_iter().chain([current]);
+        let (rows, form) = forms.map(|form| (keys.count_unmatched(form, self.table.state()), form)).max()?;
+        (rows > 0).then(|| (rows, keys.forms.all[form].set().join(", ")))
     }
 }

@@ -20,8 +20,6 @@ use tokio::time::Instant;
 
 /// After this many failures in a row, a repair fails a health check, and goes on trying.
 const QUIET_FAILURES: u32 = 3;
-/// So does one that has waited this long.
-const WAIT_MAX_MS: i64 = 3_600_000;
 /// Each attempt lets foreign keys accept the rows of one more table.
 const REFUSALS_MAX: u32 = 6;
 const SEARCH_PAUSE_MIN: Duration = Duration::from_secs(2);
@@ -139,9 +137,7 @@ impl<'a> Upkeeper<'a> {
     fn is_due(&mut self, board: &Board, copy: &Place, causes: &[Cause]) -> bool {
         let worker = &self.keeper.run.worker;
         if causes.is_empty() || source_allows_repairs(worker, &copy.source) != Some(true) {
-            if self.schedules.remove(copy).is_some() {
-                self.keeper.show_repair(subject(copy, "stalled"), None);
-            }
+            self.schedules.remove(copy);
             return false;
         }
 
@@ -149,7 +145,7 @@ impl<'a> Upkeeper<'a> {
         let last = board.repairs.get(copy).map(|last| last.upkeep.cost).unwrap_or_default();
         let is_due = schedule.is_due(now_ms(), causes.iter().map(|cause| cause.id.clone()).collect(), last);
 
-        if now_ms() - schedule.first_ms >= WAIT_MAX_MS && schedule.failures < QUIET_FAILURES {
+        if schedule.is_newly_stalled(now_ms()) && schedule.failures < QUIET_FAILURES {
             let Place { table, sink, .. } = copy;
             let problem =
                 format!("the copy of {table} has waited an hour for its repair: {}", causes[0].text);
@@ -157,7 +153,8 @@ impl<'a> Upkeeper<'a> {
                 "Repairs are spaced, and need a running source. `klamm connect repair {sink} {table} --execute` \
                  starts one now."
             );
-            self.keeper.show_repair(subject(copy, "stalled"), Some((problem, remedy)));
+            let remarks = &self.keeper.resolved.context.remarks;
+            remarks.record_drift(&causes[0].topic, None, "stalled repair", problem, remedy);
         }
 
         // A repair would wait for its source, and all other work of the task with it.
@@ -221,7 +218,6 @@ impl<'a> Upkeeper<'a> {
         }
 
         self.schedules.remove(copy);
-        keeper.show_repair(subject(copy, "stalled"), None);
         Ok(())
     }
 

@@ -11,6 +11,8 @@ const BUSY_PAUSE_MIN_MS: i64 = 60_000;
 const BUSY_PAUSES: i64 = 20;
 /// That time before the first repair, whose cost is unknown.
 const FIRST_BUSY_PAUSE_MS: i64 = 600_000;
+/// A repair that has waited this long fails a health check.
+const WAIT_MAX_MS: i64 = 3_600_000;
 const RETRY_FIRST_MS: i64 = 2_000;
 const RETRY_MAX_MS: i64 = 600_000;
 
@@ -38,6 +40,7 @@ pub struct Schedule {
     latest_ms: i64,
     pub failures: u32,
     retry_ms: i64,
+    is_stalled: bool,
 }
 
 impl Schedule {
@@ -57,6 +60,11 @@ impl Schedule {
         let least = if last.ended_ms == 0 { FIRST_BUSY_PAUSE_MS } else { BUSY_PAUSE_MIN_MS };
         let is_overdue = now_ms - self.first_ms >= least.max(BUSY_PAUSES * last.pause_ms());
         now_ms >= self.retry_ms && ((is_rested && is_quiet) || is_overdue)
+    }
+
+    /// True only once, or no acceptance of the notice would last.
+    pub fn is_newly_stalled(&mut self, now_ms: i64) -> bool {
+        now_ms - self.first_ms >= WAIT_MAX_MS && !std::mem::replace(&mut self.is_stalled, true)
     }
 
     /// An attempt has cost `duration_ms`, and may have read the whole table.
@@ -87,6 +95,15 @@ mod tests {
             }
         }
         times
+    }
+
+    #[test]
+    fn a_wait_of_an_hour_is_reported_once() {
+        let mut schedule = Schedule::default();
+        schedule.is_due(1000, ["cause".to_owned()].into(), Cost::default());
+
+        let times = [3_600_999, 3_601_000, 3_602_000];
+        assert_eq!(times.map(|now_ms| schedule.is_newly_stalled(now_ms)), [false, true, false]);
     }
 
     #[test]
