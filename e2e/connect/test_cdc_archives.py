@@ -183,7 +183,7 @@ def test_a_shard_with_its_own_sink(tmp_path, cluster, copies, host):
     if url == copy.connector["connection.url"]:
         assert "1 row of other writers" in copies.resync(names_copies=True)
     else:
-        assert "never in the topic" in copies.resync(code=1)
+        assert "nothing shows that this source wrote" in copies.resync(code=1)
     copies.expect({1: 0, 2: 0})
 
 

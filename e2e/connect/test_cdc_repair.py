@@ -5,11 +5,12 @@ import shutil
 import time
 
 import pytest
-from cdc.connectors import failure, stored_offsets, wait_until_healthy
+from cdc.connectors import failure, qualified, shortest_connector, stored_offsets, wait_until_healthy
 from cdc.databases import KINDS, kill_database, numbers, start_database
-from harness import Cluster, eventually, klamm
+from harness import Cluster, Worker, eventually, klamm
 from replication.copies import TABLE, Copies, expire, last_repairs, set_state, writing
-from replication.sources import polling_connector
+from replication.replicas import DatabaseCopy
+from replication.sources import Debezium, polling_connector
 from sink_helpers import trace
 from test_jdbc_copies import connect
 from test_table_identity import backed_up, with_backup
@@ -164,6 +165,79 @@ def test_the_shard_of_another_worker_keeps_its_rows_after_the_topics_have_expire
     copies.wait_for_notice(WAITS)
     connect(copies.worker, "repair", "source", "--execute", code=1)
     copies.expect(rows | {2: 7})
+
+
+@pytest.mark.parametrize("kind", [KINDS[0], *(pytest.param(kind, marks=long) for kind in KINDS[1:])])
+def test_the_row_of_an_application_stays_after_the_topic_has_expired(tmp_path, cluster, kind):
+    copies = Copies(tmp_path, cluster, kind)
+    copies.replicas = [copies.jdbc]
+    copies.start()
+    copies.expect()
+    expire(cluster, copies.topic)
+    copies.run(*TRUNCATE)
+    copies.expect()
+
+    copies.run(f"insert into {copies.jdbc.name} (id, n) values (1000, 1)")
+    copies.run("truncate t", "insert into t values (2, 7)")
+    copies.wait_for_notice(WAITS)
+    copies.expect({2: 7, 3: 0, 1000: 1})
+
+
+# The columns of a key, and their values for the number `n`.
+KEYS = {
+    "postgres": [("a uuid", "md5(n::text)::uuid"), ("a text, b bigint", "'Ä ' || n, -n"), ("a numeric(9, 2)", "n")],
+    "mariadb": [("a binary(16)", "unhex(md5(n))"), ("a varchar(9), b bigint", "concat('Ä ', n), -n")],
+}
+KEYS["postgres"] += [("a date, b int", "'2026-01-31', n"), ("a timestamp, b int", "'2026-01-31 10:00:00.5', n")]
+KEYS["postgres"] += [("a timestamptz, b int", "'2026-01-31 10:00:00+02', n"), ("a bytea", "md5(n::text)::bytea")]
+KEYS["mariadb"] += [("a date, b int", "'2026-01-31', n"), ("a datetime(3), b int", "'2026-01-31 10:00:00.5', n")]
+
+
+@long
+@pytest.mark.parametrize("kind", KEYS)
+def test_a_copy_knows_its_rows_by_each_kind_of_key(tmp_path, cluster, kind):
+    database = start_database(tmp_path / "database", kind)
+    tables = [f"t{number}" for number in range(len(KEYS[kind]))]
+    for table, (columns, values) in zip(tables, KEYS[kind], strict=True):
+        database.query(f"create table {table} ({columns}, n int, primary key ({'b, a' if ', b' in columns else 'a'}))")
+        database.query(f"insert into {table} select {values}, n from {numbers(database, 1, 3)}")
+    topics = [f"db.{qualified(database, table)}" for table in tables]
+    replicas = [DatabaseCopy(database, topic, Debezium.sink_settings) for topic in topics]
+    source = shortest_connector(database, tables) | {"topic.prefix": "db"}
+    Worker(tmp_path / "worker", cluster, [source, *(replica.connector for replica in replicas)]).start()
+
+    def have(rows):
+        counts = [database.query(f"select count(*) from {replica.name}")[0][0] for replica in replicas]
+        assert counts == [rows] * len(tables)
+        return True
+
+    eventually("the copies have tables", lambda: all(replica.read() for replica in replicas))
+    eventually("the copies have their rows", lambda: have(3))
+    for table, topic in zip(tables, topics, strict=True):
+        expire(cluster, topic)
+        database.query(f"truncate {table}")
+    eventually("the copies are empty", lambda: have(0), 60)
+
+
+@long
+@pytest.mark.parametrize("kind", ["postgres", "mariadb"])
+def test_the_keys_of_a_copy_take_no_more_room_after_updates(tmp_path, cluster, kind):
+    """Each record is a transaction, and a task merges the hashes after 1,000 of them."""
+    rows = 1500
+    copies = Copies(tmp_path, cluster, kind, rows=rows)
+    copies.replicas = [copies.jdbc]
+    copies.jdbc.connector |= {"tasks.max": 2, "consumer.override.max.poll.records": 1}
+    copies.start()
+    copies.expect()
+    for _ in range(5):
+        copies.run("update t set n = n + 1 where id > 500")
+        copies.expect()
+
+    [(size,)] = copies.database.query("select sum(length(hashes)) from klamm_keys where part > 0")
+    assert rows <= size / 8 <= 3 * rows
+    expire(cluster, copies.topic)
+    copies.run("truncate t")
+    copies.expect({})
 
 
 @long

@@ -77,7 +77,7 @@ def test_backfilled_rows_need_consent_after_records_have_expired(tmp_path, clust
     for deletion in admin.delete_records([TopicPartition(TOPIC, 0, 1)]).values():
         deletion.result(60)
 
-    assert "never in the topic" in connect(worker, "resync", "source", "orders", "--execute", code=1)
+    assert "nothing shows that this source wrote" in connect(worker, "resync", "source", "orders", "--execute", code=1)
     assert columns(READERS["Delta"][-1](location), "id") == [(1,), (100,)]
 
     connect(worker, "resync", "source", "orders", "--execute", "--delete-in", "sink")

@@ -36,8 +36,8 @@ pub struct StoredRow {
     pub key: String,
     /// The [writer](crate::SourceTable::writer) of its last record, if the copy stores headers.
     pub writer: Option<String>,
-    /// True if the row itself shows that no record has written it.
-    pub is_stranger: bool,
+    /// Otherwise it stores [claims](Copies::claim), and this stands for the row in them.
+    pub key_hash: Option<u64>,
 }
 
 /// A copy's answer for one record. `key` is for users, such as `id=7`. It is made from the record, and is the same
@@ -94,7 +94,8 @@ pub trait Copies: Send {
     }
 
     /// Lists a few thousand rows, in any order. A scan returns each row once that no record touches meanwhile. Only
-    /// one scan runs at a time, and it does not outlast the task. `range` has bounds only if `hash` has answered.
+    /// one scan runs at a time, unless rows have a `key_hash`, and it does not outlast the task. `range` has bounds only
+    /// if `hash` has answered.
     async fn scan(&mut self, topic: &str, range: &KeyRange, after: Option<&str>) -> Result<Page<StoredRow>>;
 
     /// Returns those of the rows that exist, at most 10,000, and keeps other tasks from writing them until `delete`.
@@ -112,10 +113,15 @@ pub trait Copies: Send {
     /// Durably writes the staged rows if `is_wanted`, and releases them. Returns the cause for each that is refused.
     async fn finish(&mut self, is_wanted: bool) -> Result<Vec<DataError>>;
 
-    /// True on proof that the table has had no other `writer` ([`writer_name`]). `is_clean` says that each of its
-    /// rows has just been found to be that writer's.
-    async fn has_sole_writer(&mut self, _topic: &str, _writer: &str, _is_clean: bool) -> Result<bool> {
-        Ok(false)
+    /// Records that a [`writer`](writer_name) has had the rows with these [hashes](StoredRow::key_hash). The sink does
+    /// so by itself for each row that it writes.
+    async fn claim(&mut self, _topic: &str, _writer: &str, _key_hashes: Vec<u64>) -> Result<()> {
+        Ok(())
+    }
+
+    /// Lists the writer's claims, also those of rows that have gone.
+    async fn read_claims(&mut self, _topic: &str, _writer: &str, _after: Option<&str>) -> Result<Page<u64>> {
+        Ok(Page { rows: Vec::new(), next: None })
     }
 
     /// The table equals its source. The task forgets its stored notices that say otherwise. Each task that has a

@@ -15,6 +15,8 @@ pub enum DriftKind {
     Cascade,
     /// The sink has missed or repeated records, which may include deletes.
     Gap,
+    /// Like a gap, but the topic may also have another id.
+    Fork,
     /// Rows have gone in a way after which the copy may be their archive, as with a dropped partition.
     HiddenRemoval,
     /// The database or the table may have been rewound or replaced.

@@ -30,8 +30,6 @@ pub struct ListedRow {
     pub key: Vec<u8>,
     /// The source that its record names.
     pub writer: Option<String>,
-    /// False for a row that another engine has added.
-    pub has_record: bool,
 }
 
 impl Scan {
@@ -79,7 +77,7 @@ impl Scan {
             };
             let has_record = columns.identity(row).is_some_and(|record| record.key.is_some());
             let writer = read_writer(&batch, row).filter(|_| has_record);
-            rows.push(ListedRow { id, key, writer, has_record });
+            rows.push(ListedRow { id, key, writer });
         }
 
         self.position += batch.num_rows() as u64;

@@ -1,6 +1,6 @@
 //! Lists, locks and deletes the rows of a table, for resync and verify (docs/internals/resync.md).
 
-use super::{keys, state::TableState, statement::join, table::Table};
+use super::{claims::hash_key, keys, state::TableState, statement::join, table::Table};
 use crate::database::{Cause, Column, Connection, Failure, Keyset, Ranges, Row, Statement, TableName};
 use klamm_connect_api::{
     Page, RowId, StoredRow,
@@ -117,7 +117,7 @@ impl KeyedTable {
                 id: RowId(encode(rank, &key).into_bytes()),
                 key: shown,
                 writer: None,
-                is_stranger: false,
+                key_hash: Some(hash_key(keyset.columns.iter().zip(&key))),
             });
         }
 

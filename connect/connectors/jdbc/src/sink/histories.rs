@@ -18,11 +18,11 @@ pub struct Histories {
     refused: BTreeSet<String>,
 }
 
-pub fn store_of(schema: &str) -> TableName {
+fn store_of(schema: &str) -> TableName {
     TableName { schema: schema.to_owned(), name: HISTORY_TABLE.to_owned() }
 }
 
-pub fn creation(dialect: Dialect, schema: &str) -> String {
+fn creation(dialect: Dialect, schema: &str) -> String {
     let store = store_of(schema).quoted(dialect);
     let (text, options) = match dialect {
         Dialect::MySql => ("LONGTEXT", " CHARACTER SET utf8mb4 COLLATE utf8mb4_bin"),

@@ -2,6 +2,7 @@
 
 mod carried;
 mod cell;
+mod claims;
 mod compare;
 mod copy;
 mod definition;
@@ -27,7 +28,6 @@ mod task;
 #[cfg(test)]
 mod tests;
 mod transaction;
-mod writers;
 
 use crate::database::{Address, Database, Failure, PARAMETERS, TIME_ZONE, java_only, list_names};
 use crate::{

@@ -5,7 +5,7 @@ use super::{
     cell::Encoder,
     evolve::{self, Evidence, Named},
     fit,
-    histories::Histories,
+    histories::{Histories, refusal},
     intervals::Intervals,
     keyless, keys,
     layout::{self, Part},
@@ -14,13 +14,12 @@ use super::{
     state::{TableState, is_same_key},
     statement::{Action, Target},
     table::Table,
-    writers,
 };
 use crate::{
     database::{Address, Cause, Connection, Database, Dialect, Failure, Statement, TableName},
     time::now_ms,
 };
-use klamm_connect_api::{Context, DriftKind, Remarks, SinkRecord, writer_name};
+use klamm_connect_api::{Context, DriftKind, Remarks, SinkRecord};
 use klamm_connect_core::{
     Distortion, Settings, common,
     evolution::{
@@ -43,8 +42,8 @@ pub struct Planner {
     pub histories: Histories,
     pub intervals: Intervals,
     plans: HashMap<Arc<str>, Vec<Arc<Plan>>>,
-    /// The tables with the writers that they know of.
-    announced: BTreeSet<(TableName, String)>,
+    /// The copies into which this task has written.
+    begun: BTreeSet<TableName>,
     /// No record in the tables has a later timestamp.
     newest_ms: i64,
     pub replaces_rows: bool,
@@ -81,7 +80,7 @@ impl Planner {
             histories: Histories::new(context.connector.clone(), reviewed_ms, context.remarks.clone()),
             intervals: Intervals::default(),
             plans: HashMap::new(),
-            announced: BTreeSet::new(),
+            begun: BTreeSet::new(),
             // What other tasks write is unknown.
             newest_ms: if settings.read(&common::TASKS_MAX) > 1 { i64::MAX } else { now_ms() },
             replaces_rows: replaces_rows(&settings),
@@ -320,31 +319,32 @@ impl Planner {
             plan.bind(&table, &named, &TableState::default(), &self.intervals)?;
         }
         self.check_key(table.connection, &mut plan.target).await?;
-        self.announce_writer(table.connection, &table.name, record).await?;
+        self.notice_empty_copy(table.connection, &table.name, record).await?;
         Ok(plan)
     }
 
-    async fn announce_writer(
+    /// It may be right that earlier records have deleted all rows, so that calls for a comparison, and for no notice.
+    async fn notice_empty_copy(
         &mut self,
         connection: &mut Connection,
         table: &TableName,
         record: &SinkRecord,
     ) -> Result<(), Failure> {
-        let source = stamp_text(record).and_then(|text| evolution::writer_of(text.as_bytes()));
-        let writer = writer_name(&record.origin.log.topic, source.as_deref());
-        let entry = (table.clone(), writer);
+        let is_native = stamp_text(record).and_then(|text| evolution::writer_of(text.as_bytes())).is_some();
+        let is_copy = is_native && self.replaces_rows && self.settings.flag(&keys::DELETE);
+        if !is_copy || record.record.value.value.is_null() || self.begun.contains(table) {
+            return Ok(());
+        }
 
-        // A delete adds no row.
-        if !record.record.value.value.is_null() && !self.announced.contains(&entry) {
-            let is_copy = source.is_some() && self.replaces_rows && self.settings.flag(&keys::DELETE);
-            let is_empty = writers::announce(connection, &self.settings, table, &entry.1, is_copy).await?;
-            // That is right if the earlier records have deleted all rows, so it needs no notice.
-            if is_empty && record.origin.offset > 0 {
+        if record.origin.offset > 0 {
+            let sql = format!("SELECT '' FROM {} LIMIT 1", table.quoted(connection.dialect));
+            let first = connection.run(Statement::new(sql, &[])).await;
+            if refusal(connection, first).await?.is_ok_and(|rows| rows.is_empty()) {
                 let cause = format!("{table} was empty after the first records of its topic");
                 self.remarks.suspect(&record.origin.partition.0, DriftKind::Values, cause);
             }
-            self.announced.insert(entry);
         }
+        self.begun.insert(table.clone());
         Ok(())
     }
 

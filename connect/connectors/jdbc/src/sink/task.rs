@@ -13,6 +13,7 @@ mod copies;
 use super::{
     carried::ALLOW_ZERO_DATES,
     cell::Encoder,
+    claims::{self, Claims},
     copy::KeyedTable,
     keys, layout,
     misfits::Misfits,
@@ -38,6 +39,7 @@ pub struct Task {
     encoder: Encoder,
     planner: Planner,
     misfits: Misfits,
+    claims: Claims,
     /// The open transaction has locked rows of this table.
     locked: Option<KeyedTable>,
     /// The rows that the open transaction has left out of a repair.
@@ -99,6 +101,7 @@ impl Task {
         Self {
             planner: Planner::new(settings.clone(), address.clone(), context),
             misfits: Misfits::new(context.remarks.clone()),
+            claims: Claims::default(),
             locked: None,
             refused: Vec::new(),
             must_recall: settings.flag(&keys::EVOLVE),
@@ -113,6 +116,7 @@ impl Task {
     fn disconnect(&mut self) {
         self.database.disconnect();
         self.planner.forget_plans();
+        self.claims = Claims::default();
         self.largest_request = None;
         self.locked = None;
     }
@@ -197,7 +201,14 @@ impl Task {
         if self.planner.has_altered {
             return Ok(());
         }
-        transaction::write(self.database.connection().await?, &self.settings, opening, runs, rejects).await
+
+        let connection = self.database.connection().await?;
+        let claims = self.claims.prepare(connection, &self.settings, claims::of_rows(runs, records)).await?;
+        transaction::write(connection, &self.settings, opening, runs, rejects).await?;
+        for statement in claims {
+            connection.execute(statement).await?;
+        }
+        Ok(())
     }
 
     async fn encode(

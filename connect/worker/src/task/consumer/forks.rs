@@ -25,7 +25,7 @@ impl Consumer<'_> {
 
         self.run.remarks().record_drift(
             topic,
-            Some(DriftKind::Gap),
+            Some(DriftKind::Fork),
             "fork",
             format!("{event}, so the destination may have changes that the topic has lost"),
             self.remedy("remove those changes, or fill a new destination from the topic"),

@@ -7,10 +7,10 @@ use super::{
     notes::{self, Board, Note, Place, Request},
     rows::TableRows,
     sink::{CopyKeeper, not_skipped},
-    site::{self, TaskSite, copies},
+    site::{self, TaskSite},
 };
 use crate::worker::now_ms;
-use klamm_connect_api::{Depth, DriftKind, Error, Lookup, Result, writer_name};
+use klamm_connect_api::{Depth, DriftKind, Error, Lookup, Result};
 use klamm_connect_client::{CopyResync, CopyState, Verification, VerifyState};
 use klamm_connect_core::DataError;
 use klamm_connect_transforms::Course;
@@ -39,6 +39,12 @@ struct Outcome {
 /// The ends of the names of added fields that are the same in all records of a table.
 const CONSTANT_FIELDS: [&str; 5] = ["table", "schema", "db", "name", "connector"];
 
+/// True if a key such as `shop=a, id=7` has this column.
+fn has_column(key: &str, column: &str) -> bool {
+    key.split(", ")
+        .any(|part| part.split_once('=').is_some_and(|(name, _)| name.eq_ignore_ascii_case(column)))
+}
+
 /// A table whose key has the time or the offset of a record keeps each version of a row. A repair would add to them.
 async fn refuse_history(site: &mut dyn Site, rows: &mut dyn SourceRows, metadata: &[String]) -> Result<()> {
     let mut varying = metadata.to_vec();
@@ -50,7 +56,7 @@ async fn refuse_history(site: &mut dyn Site, rows: &mut dyn SourceRows, metadata
     let first = rows.read_range(None, 1).await?.rows;
     let lookups = site.look_up(&first, Depth::Keys).await.map_err(not_skipped)?;
     let Some(Lookup::Upsert { key, .. }) = lookups.first() else { return Ok(()) };
-    match varying.iter().find(|name| engine::has_column(key, name)) {
+    match varying.iter().find(|name| has_column(key, name)) {
         Some(name) => Err(DataError(format!("its key has {name}, so it has a row for each record")).into()),
         None => Ok(()),
     }
@@ -130,8 +136,6 @@ impl CopyKeeper<'_> {
 
         let ignored = [course.metadata, Course::of(&self.resolved.settings, order.topic)?.metadata].concat();
         let (target, scope) = self.survey(copy, &rows.table, order.topic, course.drops_deletes).await?;
-        let writer = writer_name(&target.topic_id, scope.writer.as_deref());
-        let routed = target.routed.clone();
         rows.aim_at(&target, scope.is_archive());
 
         let mut site = TaskSite::new(self.run, self.resolved, self.task, &self.consumed, target, is_wanted)?;
@@ -165,9 +169,6 @@ impl CopyKeeper<'_> {
             return Ok(report);
         }
 
-        if report.rows > 0 && report.extra == report.deleted && report.foreign == 0 && !scope.is_archive() {
-            copies(&mut *self.task.lock().await)?.has_sole_writer(&routed, &writer, true).await?;
-        }
         self.settle(
             copy,
             order.topic,

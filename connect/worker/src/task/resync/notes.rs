@@ -163,8 +163,6 @@ pub enum Note {
     Watched,
     /// Each former name of a column of the table, with the next one.
     Renames(BTreeSet<(String, String)>),
-    /// A repair has given the copy keys that its topic may never have had.
-    UnloggedKeys,
     /// A repair asks the source's task to review its table, and that answers with the same id.
     Question(String),
     Answer(String),
@@ -192,11 +190,11 @@ impl Note {
                 DriftKind::Removal => "drift by removal",
                 DriftKind::Cascade => "drift by cascade",
                 DriftKind::Gap => "drift by gap",
+                DriftKind::Fork => "drift by fork",
                 DriftKind::HiddenRemoval => "drift by hidden removal",
                 DriftKind::OtherDatabase => "drift by other database",
                 DriftKind::Archive => "drift of archive",
             },
-            Self::UnloggedKeys => "unlogged keys",
             Self::Renames(_) => "renames",
             Self::Watched => "watched",
             Self::AcceptedCauses(_) => "accepted causes",
@@ -224,7 +222,6 @@ pub struct Board {
     drifts: BTreeMap<String, Vec<(Place, Cause)>>,
     /// The sinks that have served each of them.
     served: BTreeMap<String, BTreeSet<String>>,
-    pub unlogged_keys: BTreeSet<Place>,
     pub renames: BTreeMap<Place, BTreeSet<(String, String)>>,
     pub watched: BTreeSet<Place>,
     accepted_causes: BTreeMap<Place, BTreeSet<String>>,
@@ -251,7 +248,6 @@ impl Board {
             Note::Rejection(id) => drop(self.rejections.insert(place, id)),
             Note::Writer => _ = self.writers.insert(place),
             Note::Drift(cause) => self.drifts.entry(cause.topic.clone()).or_default().push((place, cause)),
-            Note::UnloggedKeys => _ = self.unlogged_keys.insert(place),
             Note::Renames(all) => drop(self.renames.insert(place, all)),
             Note::Watched => _ = self.watched.insert(place),
             Note::AcceptedCauses(ids) => drop(self.accepted_causes.insert(place, ids)),

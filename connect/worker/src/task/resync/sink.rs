@@ -18,9 +18,7 @@ use crate::{
     task::{Subscription, sink::SharedTask},
     worker::Resolved,
 };
-use klamm_connect_api::{
-    CopyTable, Deletes, DriftKind, Error, Offsets, Result, SourceTable, TopicPartition, writer_name,
-};
+use klamm_connect_api::{CopyTable, Deletes, DriftKind, Error, Offsets, Result, SourceTable, TopicPartition};
 use klamm_connect_client::{CopyResync, CopyState, VerifyState};
 use klamm_connect_core::DataError;
 use klamm_connect_transforms::Course;
@@ -435,12 +433,8 @@ impl<'a> CopyKeeper<'a> {
         let found = self.resolved.context.cluster.topic(&topics[0]).await.map_err(error)?;
         let (topic_id, partitions) = (found.id.to_string(), found.partitions.len());
 
-        let name = writer_name(&topic_id, writer.as_deref());
-        let is_sole_writer =
-            copies(&mut *self.task.lock().await)?.has_sole_writer(&course.topic, &name, false).await?;
         let scope = Scope {
-            is_sole_writer,
-            has_unlogged_keys: board.unlogged_keys.contains(copy),
+            may_lack_claims: standing.may_lack_claims,
             may_be_empty: standing.may_be_empty,
             topic: topic.into(),
             writer: writer.clone(),
@@ -449,16 +443,7 @@ impl<'a> CopyKeeper<'a> {
             rows_max,
         };
         Ok((
-            Target {
-                copy: copy.clone(),
-                topics,
-                topic_id,
-                partitions,
-                routed: course.topic,
-                table,
-                writer,
-                former_writers,
-            },
+            Target { topics, topic_id, partitions, routed: course.topic, table, writer, former_writers },
             scope,
         ))
     }

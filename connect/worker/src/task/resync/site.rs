@@ -2,7 +2,7 @@
 
 use super::{
     engine::{Author, BATCH_ROWS, Batch, PATIENCE, Site, Spans, lag},
-    notes::{self, Board, Note, Place},
+    notes::{self, Board},
 };
 use crate::{
     job::Run,
@@ -19,6 +19,7 @@ use klamm_connect_api::{
     Copies, CopyTable, Depth, Error, Lookup, MemoryShare, Offsets, Origin, Page, Result, RowId, SinkRecord,
     SinkTask, StoredRow, async_trait,
     ranges::{KeyFilter, KeyRange, RangeHash},
+    writer_name,
 };
 use klamm_connect_core::{
     DataError,
@@ -58,7 +59,6 @@ pub(super) use patiently;
 
 /// A copy, and what is known about its writers.
 pub struct Target {
-    pub copy: Place,
     /// The source's topic, and then the other topics of the sink that feed the table.
     pub topics: Vec<Str>,
     /// These two are of the first.
@@ -69,6 +69,12 @@ pub struct Target {
     pub table: CopyTable,
     pub writer: Option<String>,
     pub former_writers: BTreeSet<String>,
+}
+
+impl Target {
+    fn writer_name(&self) -> String {
+        writer_name(&self.topic_id, self.writer.as_deref())
+    }
 }
 
 pub struct TaskSite<'a> {
@@ -346,11 +352,20 @@ impl Site for TaskSite<'_> {
         copies(&mut *self.take_lock()?)?.delete(&self.target.routed, rows).await
     }
 
-    async fn note_unlogged_keys(&mut self) -> Result<()> {
-        if notes::read(&self.run.worker).unlogged_keys.contains(&self.target.copy) {
-            return Ok(());
-        }
-        notes::write(&self.run.worker, &[(self.target.copy.clone(), Note::UnloggedKeys)]).await
+    async fn claim(&mut self, key_hashes: Vec<u64>) -> Result<()> {
+        let writer = self.target.writer_name();
+        patiently!(self.patience()?, {
+            copies(&mut *self.task.lock().await)?
+                .claim(&self.target.routed, &writer, key_hashes.clone())
+                .await
+        })
+    }
+
+    async fn read_claims(&mut self, after: Option<&str>) -> Result<Page<u64>> {
+        let writer = self.target.writer_name();
+        patiently!(self.patience()?, {
+            copies(&mut *self.task.lock().await)?.read_claims(&self.target.routed, &writer, after).await
+        })
     }
 
     async fn stage(&mut self, records: Vec<SinkRecord>) -> Result<()> {

@@ -3,7 +3,7 @@
 use super::Task;
 use crate::{
     database::{Dialect, Failure},
-    sink::{copy::KeyedTable, keys, lookup::Finder, names::find_table, table::Table, writers},
+    sink::{claims::Ledger, copy::KeyedTable, keys, lookup::Finder, names::find_table, table::Table},
 };
 use klamm_connect_api::{
     Copies, CopyTable, Depth, Error, Lookup, Page, Result, RowId, SinkRecord, SinkTask, StoredRow, Tolerance,
@@ -120,14 +120,24 @@ impl Copies for Task {
         Ok(self.refused.drain(..).map(|rejected| rejected.reason).collect())
     }
 
-    async fn has_sole_writer(&mut self, topic: &str, writer: &str, is_clean: bool) -> Result<bool> {
+    async fn claim(&mut self, topic: &str, writer: &str, key_hashes: Vec<u64>) -> Result<()> {
         let work = async {
-            let table = self.require_copy(topic).await?.name;
+            let all = [(Ledger::new(&self.require_copy(topic).await?.name, writer), key_hashes)];
             let connection = self.database.connection().await?;
-            if is_clean && self.settings.flag(&keys::DELETE) {
-                writers::claim(connection, &self.settings, &table, writer).await?;
+            for statement in self.claims.prepare(connection, &self.settings, all.into()).await? {
+                connection.run(statement).await?;
             }
-            writers::is_sole(connection, &table, writer).await
+            Ok(())
+        };
+        let outcome = work.await;
+        self.settle(outcome)
+    }
+
+    async fn read_claims(&mut self, topic: &str, writer: &str, after: Option<&str>) -> Result<Page<u64>> {
+        let work = async {
+            let connection = self.database.connection().await?;
+            let (table, _) = find_table(&self.settings, connection, topic).await?;
+            self.claims.read(connection, &self.settings, &Ledger::new(&table, writer), after).await
         };
         let outcome = work.await;
         self.settle(outcome)

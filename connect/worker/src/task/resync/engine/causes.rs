@@ -34,6 +34,8 @@ pub struct Standing {
     pub explains_extra_rows: bool,
     /// The log shows a `TRUNCATE` or a cascade, which can well leave no row.
     pub may_be_empty: bool,
+    /// Rows may be older than the copy's claims, or have had another key or topic. So all are read and claimed.
+    pub may_lack_claims: bool,
 }
 
 impl Standing {
@@ -41,10 +43,13 @@ impl Standing {
     pub fn of<'a>(open: impl IntoIterator<Item = &'a Cause>, is_archive: bool) -> Self {
         let mut standing = Self::default();
         for Cause { kind, text, .. } in open {
+            standing.may_lack_claims |=
+                !is_archive && matches!(kind, DriftKind::Archive | DriftKind::Removal | DriftKind::Fork);
+
             match kind {
                 DriftKind::Schema | DriftKind::Values => {}
                 DriftKind::Archive if is_archive => {}
-                DriftKind::Gap => standing.explains_extra_rows = true,
+                DriftKind::Gap | DriftKind::Fork => standing.explains_extra_rows = true,
                 DriftKind::Removal | DriftKind::Cascade => {
                     standing.explains_extra_rows = true;
                     standing.may_be_empty = true;

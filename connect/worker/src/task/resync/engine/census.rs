@@ -41,6 +41,8 @@ pub struct Census<'a> {
     has_read_history: bool,
     is_shared: bool,
     history: History,
+    /// The key hashes of the unconfirmed rows that the source has had.
+    claimed: Fingerprints,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -62,7 +64,25 @@ pub struct Surplus {
     pub archived: u64,
     has_unknown: bool,
     has_former: bool,
-    has_stranger: bool,
+}
+
+/// The rest of a scan.
+struct Scan<'a> {
+    ranges: &'a [KeyRange],
+    cursor: Option<String>,
+}
+
+impl Scan<'_> {
+    async fn next(&mut self, site: &mut dyn Site) -> Result<Option<Vec<StoredRow>>> {
+        let [range, later @ ..] = self.ranges else { return Ok(None) };
+        let page = site.scan(range, self.cursor.as_deref()).await?;
+
+        self.cursor = page.next;
+        if self.cursor.is_none() {
+            self.ranges = later;
+        }
+        Ok(Some(page.rows))
+    }
 }
 
 /// ExtractNewRecordState can rewrite a delete to a row with this mark.
@@ -85,6 +105,7 @@ impl<'a> Census<'a> {
             has_read_history: false,
             is_shared: scope.doubts.contains(&Doubt::OtherWriters),
             history: History::default(),
+            claimed: Fingerprints::default(),
         }
     }
 
@@ -93,7 +114,12 @@ impl<'a> Census<'a> {
     }
 
     pub fn check_memory(&self) -> Result<()> {
-        if self.confirmed.count() + self.missing.count() + self.history.count() > self.scope.rows_max {
+        self.check_rows(0)
+    }
+
+    fn check_rows(&self, further: usize) -> Result<()> {
+        let rows = self.confirmed.count() + self.missing.count() + self.claimed.count();
+        if rows + self.history.count() + further > self.scope.rows_max {
             let most = self.scope.rows_max;
             return Err(Error::Fatal(format!("the worker's memory limit allows only {most} rows")));
         }
@@ -123,7 +149,6 @@ impl<'a> Census<'a> {
         if surplus.has_unknown {
             doubts.push(Doubt::UnknownRows);
         }
-        doubts.extend(surplus.has_stranger.then_some(Doubt::NeverInTopic));
         doubts.extend(surplus.has_former.then_some(Doubt::FormerWriter));
         doubts.extend((surplus.archived > 0).then_some(Doubt::ArchivedRows));
         doubts
@@ -168,7 +193,6 @@ impl<'a> Census<'a> {
                 }
                 self.note(record, lookup, author, stretch);
             }
-            self.history.is_complete &= unreadable.is_none();
             if stretch == Stretch::Committed && self.unreadable.is_none() {
                 self.unreadable = unreadable;
             }
@@ -176,7 +200,6 @@ impl<'a> Census<'a> {
         }
 
         for (partition, span) in site.bounds().await? {
-            self.history.is_complete &= span.start == 0;
             let has_expired = span.start > offset_of(&self.position, &partition);
             if has_expired && partition.0 == self.scope.topic && !Bug::IgnoreExpiry.is_active() {
                 return Err(Error::Fatal(format!("the records of {} have expired too soon", partition.0)));
@@ -219,10 +242,6 @@ impl<'a> Census<'a> {
             || (row.writer.is_some() && row.writer != self.scope.writer && !self.is_former(row))
     }
 
-    fn is_stranger(&self, row: &StoredRow) -> bool {
-        row.is_stranger || self.history.never_had(&row.id)
-    }
-
     fn is_former(&self, row: &StoredRow) -> bool {
         let has_written = |author| self.history.has_written(author, &row.id);
         match &row.writer {
@@ -239,13 +258,12 @@ impl<'a> Census<'a> {
             Author::Former
         } else if row.writer.is_some()
             || self.history.has_written(Author::Source, &row.id)
+            || row.key_hash.is_some_and(|hash| self.claimed.contains(&hash))
             || Bug::ClaimAllRows.is_active()
         {
             Author::Source
         } else if self.is_shared {
             Author::Other
-        } else if self.scope.is_sole_writer && !self.is_stranger(row) {
-            Author::Source
         } else {
             Author::Unknown
         }
@@ -255,24 +273,23 @@ impl<'a> Census<'a> {
     pub async fn sweep(
         &mut self,
         site: &mut dyn Site,
-        mut ranges: &[KeyRange],
+        ranges: &[KeyRange],
         doomed: &[Author],
     ) -> Result<Surplus> {
         debug_assert!(!doomed.contains(&Author::Other));
         let mut surplus = Surplus::default();
         let mut candidates = Vec::new();
-        let mut cursor: Option<String> = None;
+        let mut scan = Scan { ranges, cursor: None };
 
-        while let [range, later @ ..] = ranges {
-            let page = site.scan(range, cursor.as_deref()).await?;
-            cursor = page.next;
-            if cursor.is_none() {
-                ranges = later;
+        while let Some(rows) = scan.next(site).await? {
+            let (confirmed, rows): (Vec<_>, _) =
+                rows.into_iter().partition(|row| self.confirmed.contains(&row.id));
+            let key_hashes = Vec::from_iter(confirmed.iter().filter_map(|row| row.key_hash));
+            if self.scope.may_lack_claims && doomed.is_empty() && !key_hashes.is_empty() {
+                site.claim(key_hashes).await?;
             }
-            for row in page.rows {
-                if self.confirmed.contains(&row.id) {
-                    continue;
-                }
+
+            for row in rows {
                 if self.is_foreign(&row) {
                     self.is_shared = true;
                     surplus.foreign += 1;
@@ -281,13 +298,15 @@ impl<'a> Census<'a> {
                 }
             }
 
-            while candidates.len() >= BATCH_ROWS || (ranges.is_empty() && !candidates.is_empty()) {
+            while candidates.len() >= BATCH_ROWS || (scan.ranges.is_empty() && !candidates.is_empty()) {
                 let batch = Vec::from_iter(candidates.drain(..candidates.len().min(BATCH_ROWS)));
                 let mut rows = self.examine(site, batch, doomed).await?;
 
                 if doomed.is_empty() && !self.has_read_history && rows.iter().any(|row| row.writer.is_none())
                 {
-                    self.history.is_complete = !self.scope.has_unlogged_keys;
+                    if rows.iter().any(|row| row.key_hash.is_some()) {
+                        self.read_claims(site, ranges).await?;
+                    }
                     self.read(site, between(&Offsets::new(), &self.from), Stretch::History).await?;
                     self.has_read_history = true;
                     // The history finds no author for a row that a record has deleted meanwhile.
@@ -297,6 +316,30 @@ impl<'a> Census<'a> {
             }
         }
         Ok(surplus)
+    }
+
+    /// Keeps only the claims of unconfirmed rows, because a table can have had far more rows than it has.
+    async fn read_claims(&mut self, site: &mut dyn Site, ranges: &[KeyRange]) -> Result<()> {
+        let mut unconfirmed = Fingerprints::default();
+        let mut scan = Scan { ranges, cursor: None };
+        while let Some(rows) = scan.next(site).await? {
+            let rows = rows.iter().filter(|row| !self.confirmed.contains(&row.id));
+            rows.filter_map(|row| row.key_hash).for_each(|hash| unconfirmed.insert(&hash));
+            self.check_rows(unconfirmed.count())?;
+        }
+
+        let mut cursor = None;
+        loop {
+            let page = site.read_claims(cursor.as_deref()).await?;
+            page.rows
+                .iter()
+                .filter(|hash| unconfirmed.contains(hash))
+                .for_each(|hash| self.claimed.insert(hash));
+            cursor = page.next;
+            if cursor.is_none() {
+                return self.check_memory();
+            }
+        }
     }
 
     fn tally(&self, rows: &[StoredRow], doomed: &[Author], surplus: &mut Surplus) {
@@ -310,7 +353,6 @@ impl<'a> Census<'a> {
             surplus.rows += 1;
             surplus.deleted += u64::from(doomed.contains(&author));
             surplus.has_unknown |= author == Author::Unknown;
-            surplus.has_stranger |= author == Author::Unknown && self.is_stranger(row);
             surplus.has_former |= author == Author::Former;
             surplus.archived += u64::from(self.history.is_archived(&row.id));
             if surplus.sample.len() < SAMPLE_KEYS {

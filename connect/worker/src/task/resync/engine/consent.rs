@@ -30,7 +30,6 @@ pub enum Doubt {
     KeptBefore,
     ArchivedRows,
     FormerWriter,
-    NeverInTopic,
     Polling,
     UnknownRows,
 }
@@ -60,7 +59,6 @@ impl fmt::Display for Doubt {
             Self::KeptBefore => "an earlier resync or repair has kept rows",
             Self::ArchivedRows => "the copy has kept rows whose deletes are in the topic",
             Self::FormerWriter => "a deleted connector wrote some of the rows",
-            Self::NeverInTopic => "some rows were never in the topic, so the table may have another writer",
             Self::Polling => "a polling source never sends deletes",
             Self::UnknownRows => {
                 "nothing shows that this source wrote the extra rows, and not another writer"

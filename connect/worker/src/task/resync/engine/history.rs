@@ -6,8 +6,6 @@ use std::collections::BTreeMap;
 
 #[derive(Default)]
 pub struct History {
-    /// No record has expired, and the sink can read all.
-    pub is_complete: bool,
     written: BTreeMap<Author, Fingerprints>,
     /// The rows whose last record is a delete.
     deleted: Fingerprints,
@@ -52,10 +50,6 @@ impl History {
     /// True if the copy has received the row's delete, and has kept the row.
     pub fn is_archived(&self, row: &RowId) -> bool {
         self.deleted.contains(row) && !self.rekeyed.contains(row)
-    }
-
-    pub fn never_had(&self, row: &RowId) -> bool {
-        self.is_complete && !self.has_record(row)
     }
 }
 

@@ -16,7 +16,7 @@ mod verify;
 
 pub use causes::{Cause, Standing};
 pub use consent::{Consent, Doubt};
-pub use repair::{Mandate, has_column, repair};
+pub use repair::{Mandate, repair};
 pub use schedule::{Cost, Schedule};
 pub use sweep::{Proof, sweep_stale_rows};
 pub use verify::verify;
@@ -53,10 +53,8 @@ pub struct Scope {
     pub former_writers: BTreeSet<String>,
     /// Those that the settings and earlier resyncs give.
     pub doubts: Vec<Doubt>,
-    /// The copy has proof that no other source has written to it.
-    pub is_sole_writer: bool,
-    /// A repair has inserted rows, so that the topic need not have had a record for each of the source's.
-    pub has_unlogged_keys: bool,
+    /// See [`Standing::may_lack_claims`].
+    pub may_lack_claims: bool,
     /// See [`Standing::may_be_empty`].
     pub may_be_empty: bool,
     /// The memory suffices for this number of rows.
@@ -106,8 +104,8 @@ pub trait Site: Send {
     async fn scan(&mut self, range: &KeyRange, after: Option<&str>) -> Result<Page<StoredRow>>;
     async fn lock(&mut self, rows: &[RowId]) -> Result<Vec<RowId>>;
     async fn delete(&mut self, rows: &[RowId]) -> Result<()>;
-    /// Stores [`Scope::has_unlogged_keys`].
-    async fn note_unlogged_keys(&mut self) -> Result<()>;
+    async fn claim(&mut self, key_hashes: Vec<u64>) -> Result<()>;
+    async fn read_claims(&mut self, after: Option<&str>) -> Result<Page<u64>>;
     async fn stage(&mut self, records: Vec<SinkRecord>) -> Result<()>;
     async fn finish(&mut self, is_wanted: bool) -> Result<Vec<DataError>>;
 }

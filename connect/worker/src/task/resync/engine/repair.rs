@@ -14,7 +14,7 @@ use super::{
 };
 use crate::bugs::Bug;
 use klamm_connect_api::{Depth, Error, Result, SinkRecord};
-use klamm_connect_client::{CopyState, Difference, DifferenceKind, Verification, VerifyState};
+use klamm_connect_client::{CopyState, DifferenceKind, Verification, VerifyState};
 
 pub struct Mandate {
     /// `None` if nobody has asked for the repair.
@@ -62,17 +62,6 @@ pub async fn repair(
         repair.mend(suspects).await?;
     }
     repair.end(mandate.is_repeated).await
-}
-
-/// True if a key such as `shop=a, id=7` has this column.
-pub fn has_column(key: &str, column: &str) -> bool {
-    key.split(", ")
-        .any(|part| part.split_once('=').is_some_and(|(name, _)| name.eq_ignore_ascii_case(column)))
-}
-
-/// True if its repair may store a key that no record has had.
-fn gives_key(Difference { kind, key, columns }: &Difference) -> bool {
-    *kind == DifferenceKind::Missing || columns.iter().any(|column| has_column(key, column))
 }
 
 impl Repair<'_> {
@@ -136,9 +125,6 @@ impl Repair<'_> {
                 continue;
             }
 
-            if keys.iter().any(|key| gives_key(&wrong[key].0)) {
-                comparison.site.note_unlogged_keys().await?;
-            }
             comparison.site.stage(keys.iter().map(|key| wrong[key].1.clone()).collect()).await?;
 
             let mut looked = Ok(());

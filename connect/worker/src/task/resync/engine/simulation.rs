@@ -43,6 +43,7 @@ struct World {
     copy: BTreeMap<u8, i64>,
     locked: BTreeSet<u8>,
     staged: Vec<(u8, i64)>,
+    claims: BTreeSet<u8>,
     standing: Standing,
     has_hashes: bool,
     spans: Spans,
@@ -241,8 +242,16 @@ impl Site for Handle<'_> {
         Ok(Some(hash(&self.call()?.copy, &of_source.range)))
     }
 
-    async fn note_unlogged_keys(&mut self) -> Result<()> {
+    async fn claim(&mut self, key_hashes: Vec<u64>) -> Result<()> {
+        self.call()?.claims.extend(key_hashes.into_iter().map(|hash| hash as u8));
         Ok(())
+    }
+
+    async fn read_claims(&mut self, after: Option<&str>) -> Result<Page<u64>> {
+        let rows = Vec::from_iter(
+            self.call()?.claims.range(first_after(after)..).take(10).map(|key| u64::from(*key)),
+        );
+        Ok(Page { next: rows.last().map(u64::to_string), rows })
     }
 
     async fn stage(&mut self, records: Vec<SinkRecord>) -> Result<()> {
@@ -276,7 +285,7 @@ impl Site for Handle<'_> {
             id: RowId(vec![key]),
             key: key.to_string(),
             writer: None,
-            is_stranger: false,
+            key_hash: Some(key.into()),
         };
 
         let rows = Vec::from_iter(
@@ -353,8 +362,7 @@ fn scope() -> Scope {
         writer: None,
         former_writers: BTreeSet::new(),
         doubts: Vec::new(),
-        is_sole_writer: false,
-        has_unlogged_keys: false,
+        may_lack_claims: false,
         may_be_empty: false,
         rows_max: 1000,
     }
@@ -528,8 +536,8 @@ async fn the_simulation_catches_each_seeded_bug() {
 async fn a_repair_deletes_unasked_only_what_the_log_explains() {
     use DriftKind::*;
 
-    // The causes, whether the table is empty, whether the topic has expired, and what the repair then does.
-    for (kinds, is_empty, has_expired, is_sole_writer, expected) in [
+    // The causes, whether the table is empty, the topic has expired and the rows have claims, and what the repair does.
+    for (kinds, is_empty, has_expired, has_claims, expected) in [
         (&[Removal][..], true, false, false, "deletes"),
         (&[Gap], false, true, true, "writes, deletes"),
         (&[Gap], false, true, false, "writes"),
@@ -546,8 +554,10 @@ async fn a_repair_deletes_unasked_only_what_the_log_explains() {
             partition.start = partition.committed;
         }
 
+        world.claims.extend(world.copy.keys().filter(|_| has_claims));
+
         let before = world.copy[&51];
-        let (world, scope) = (Mutex::new(world), Scope { is_sole_writer, ..scope() });
+        let (world, scope) = (Mutex::new(world), scope());
         let report = repair_through_kills(&world, &scope, None).await.unwrap();
 
         let copy = world.lock().copy.clone();
@@ -562,6 +572,27 @@ async fn a_repair_deletes_unasked_only_what_the_log_explains() {
         repair_through_kills(&world, &scope, Some(Consent::Delete)).await.unwrap();
         let world = world.into_inner();
         assert_eq!(world.copy, world.table);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_comparison_claims_only_the_rows_that_the_source_has() {
+    for (seed, has_stranger) in (0..40).zip([false, true].into_iter().cycle()) {
+        let mut world = World::new(seed);
+        world.copy.extend(has_stranger.then_some((STRANGER, 0)));
+        let world = Mutex::new(world);
+        let first = Scope { may_lack_claims: true, ..scope() };
+        verify(&mut Handle(&world), &mut Handle(&world), &first, &[]).await.unwrap();
+
+        let mut world = World { standing: standing(&[DriftKind::Cascade]), ..world.into_inner() };
+        world.drain();
+        world.partitions.iter_mut().for_each(|partition| partition.start = partition.committed);
+        world.table.remove(&50);
+        let world = Mutex::new(world);
+        repair_through_kills(&world, &scope(), None).await.unwrap();
+
+        let copy = world.into_inner().copy;
+        assert_eq!([50, STRANGER].map(|key| copy.contains_key(&key)), [has_stranger; 2], "seed {seed}");
     }
 }
 

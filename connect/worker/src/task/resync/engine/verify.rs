@@ -46,7 +46,7 @@ pub struct Comparison<'a> {
     ranges: BTreeMap<String, Option<String>>,
     cursor: Option<String>,
     pub is_at_end: bool,
-    /// `None` once an end has been unable to hash.
+    /// `None` if all rows are read, as when an end has been unable to hash.
     stride: Option<Stride>,
     /// The rows to read before the next hash.
     unhashed: usize,
@@ -108,7 +108,7 @@ impl<'a> Comparison<'a> {
             ranges: BTreeMap::new(),
             cursor: None,
             is_at_end: false,
-            stride: Some(Stride::default()),
+            stride: (!scope.may_lack_claims).then(Stride::default),
             unhashed: 0,
             hashed_key: None,
             equal_ranges: Vec::new(),
