@@ -167,8 +167,10 @@ def test_the_shard_of_another_worker_keeps_its_rows_after_the_topics_have_expire
     copies.expect(rows | {2: 7})
 
 
-@pytest.mark.parametrize("kind", [KINDS[0], *(pytest.param(kind, marks=long) for kind in KINDS[1:])])
-def test_the_row_of_an_application_stays_after_the_topic_has_expired(tmp_path, cluster, kind):
+@pytest.mark.parametrize(
+    ("kind", "key"), [("postgres", 4), pytest.param("mysql", 1000, marks=long), pytest.param("mariadb", 1, marks=long)]
+)
+def test_the_row_of_an_application_stays_after_the_topic_has_expired(tmp_path, cluster, kind, key):
     copies = Copies(tmp_path, cluster, kind)
     copies.replicas = [copies.jdbc]
     copies.start()
@@ -177,10 +179,48 @@ def test_the_row_of_an_application_stays_after_the_topic_has_expired(tmp_path, c
     copies.run(*TRUNCATE)
     copies.expect()
 
-    copies.run(f"insert into {copies.jdbc.name} (id, n) values (1000, 1)")
+    # The source has had the keys 1 and 4, which a repair and a record have deleted.
+    copies.run("insert into t values (4, 0)", "delete from t where id = 4", "update t set n = 1 where id = 2")
+    copies.expect()
+    expire(cluster, copies.topic)
+    copies.run(f"insert into {copies.jdbc.name} (id, n) values ({key}, 1)")
     copies.run("truncate t", "insert into t values (2, 7)")
     copies.wait_for_notice(WAITS)
-    copies.expect({2: 7, 3: 0, 1000: 1})
+    copies.expect({2: 7, 3: 0, key: 1})
+
+
+@long
+def test_a_sink_goes_on_without_its_table_of_keys_and_names_it(tmp_path, cluster):
+    copies = Copies(tmp_path, cluster)
+    copies.run("create user writer login password 'writer'", "grant create on schema public to writer")
+    copies.jdbc.connector |= {"connection.user": "writer", "connection.password": "writer"}
+    copies.replicas = [copies.jdbc]
+    copies.start()
+    copies.expect()
+
+    copies.run("revoke all on klamm_keys from writer", *GAP)
+    copies.expect()
+    expire(cluster, copies.topic)
+    copies.run(*TRUNCATE)
+    copies.wait_for_notice("klamm_keys")
+
+
+@long
+@pytest.mark.parametrize("kind", ["postgres", "mariadb"])
+def test_a_source_does_not_capture_the_tables_of_a_sink(tmp_path, cluster, kind):
+    copies = Copies(tmp_path, cluster, kind)
+    del copies.source["table.include.list"]
+    copies.replicas = [copies.jdbc]
+    copies.start()
+    copies.expect()
+    copies.run(*GAP)
+
+    def topics():
+        return cluster.admin().list_topics().topics
+
+    own = f"db.{qualified(copies.database, copies.jdbc.name)}"
+    eventually("the copy is captured", lambda: own in topics() and cluster.count(own) >= 4)
+    assert not [topic for topic in topics() if ".klamm_" in topic]
 
 
 # The columns of a key, and their values for the number `n`.
@@ -190,6 +230,7 @@ KEYS = {
 }
 KEYS["postgres"] += [("a date, b int", "'2026-01-31', n"), ("a timestamp, b int", "'2026-01-31 10:00:00.5', n")]
 KEYS["postgres"] += [("a timestamptz, b int", "'2026-01-31 10:00:00+02', n"), ("a bytea", "md5(n::text)::bytea")]
+KEYS["postgres"] += [("a boolean, b int", "true, n")]
 KEYS["mariadb"] += [("a date, b int", "'2026-01-31', n"), ("a datetime(3), b int", "'2026-01-31 10:00:00.5', n")]
 
 
@@ -222,7 +263,7 @@ def test_a_copy_knows_its_rows_by_each_kind_of_key(tmp_path, cluster, kind):
 @long
 @pytest.mark.parametrize("kind", ["postgres", "mariadb"])
 def test_the_keys_of_a_copy_take_no_more_room_after_updates(tmp_path, cluster, kind):
-    """Each record is a transaction, and a task merges the hashes after 1,000 of them."""
+    """Each record is a transaction, and a task merges its entries after 1,000 of them."""
     rows = 1500
     copies = Copies(tmp_path, cluster, kind, rows=rows)
     copies.replicas = [copies.jdbc]
@@ -233,8 +274,8 @@ def test_the_keys_of_a_copy_take_no_more_room_after_updates(tmp_path, cluster, k
         copies.run("update t set n = n + 1 where id > 500")
         copies.expect()
 
-    [(size,)] = copies.database.query("select sum(length(hashes)) from klamm_keys where part > 0")
-    assert rows <= size / 8 <= 3 * rows
+    [(size,)] = copies.database.query("select sum(length(entries)) from klamm_keys where part > 0")
+    assert rows <= size / 12 <= 3 * rows
     expire(cluster, copies.topic)
     copies.run("truncate t")
     copies.expect({})

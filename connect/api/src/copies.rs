@@ -7,6 +7,15 @@ use crate::{
 };
 use klamm_connect_core::DataError;
 
+pub const HISTORY_TABLE: &str = "klamm_columns";
+pub const KEYS_TABLE: &str = "klamm_keys";
+
+/// No source reads the JDBC sink's own tables, because their copies would overwrite those of the next sink.
+#[must_use]
+pub fn is_sink_table(name: &str) -> bool {
+    [HISTORY_TABLE, KEYS_TABLE].contains(&name)
+}
+
 /// Identifies a stored row. It is made from the key **as the copy has stored it**, never from a record, so that
 /// collations, padding and rounding do not matter. Only a record for that row may change it; a compaction must not.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -119,7 +128,7 @@ pub trait Copies: Send {
         Ok(())
     }
 
-    /// Lists the writer's claims, also those of rows that have gone.
+    /// Lists the writer's claims. One ends when the sink deletes its row, or another source writes it.
     async fn read_claims(&mut self, _topic: &str, _writer: &str, _after: Option<&str>) -> Result<Page<u64>> {
         Ok(Page { rows: Vec::new(), next: None })
     }

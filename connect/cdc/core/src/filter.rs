@@ -1,6 +1,7 @@
 //! The include lists and exclude lists.
 
 use crate::{TableName, settings};
+use klamm_connect_api::is_sink_table;
 use klamm_connect_core::{Key, Problem, Settings, pattern::Patterns};
 
 /// It does not know the system's own schemas. Matching is slow, so callers keep the answers.
@@ -24,7 +25,9 @@ impl Filter {
     }
 
     pub fn has_table(&self, name: &TableName) -> Result<bool, Problem> {
-        Ok(self.has_namespace(&name.namespace)? && self.tables.has(&name.to_string())?)
+        Ok(!is_sink_table(&name.table)
+            && self.has_namespace(&name.namespace)?
+            && self.tables.has(&name.to_string())?)
     }
 
     pub(crate) fn excludes_column(&self, qualified: &str) -> Result<bool, Problem> {

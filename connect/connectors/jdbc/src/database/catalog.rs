@@ -7,9 +7,6 @@ use std::{
     fmt,
 };
 
-/// The sink's own tables, which no JDBC source reads.
-pub const HISTORY_TABLE: &str = "klamm_columns";
-pub const KEYS_TABLE: &str = "klamm_keys";
 /// Both databases keep microseconds at most.
 pub const MOST_PLACES: u32 = 6;
 
@@ -145,7 +142,7 @@ impl Connection {
             let table = TableName { schema: row.text(0)?.to_owned(), name: row.text(1)?.to_owned() };
             tables.push((table, row.text(2)?.to_owned()));
         }
-        tables.retain(|(table, _)| ![HISTORY_TABLE, KEYS_TABLE].contains(&&*table.name));
+        tables.retain(|(table, _)| !klamm_connect_api::is_sink_table(&table.name));
         tables.sort();
         Ok(tables)
     }

@@ -17,7 +17,7 @@ mod tunnel;
 mod types;
 
 pub use address::{Address, Session};
-pub use catalog::{Column, HISTORY_TABLE, KEYS_TABLE, MOST_PLACES, TableName, find_column, list_names};
+pub use catalog::{Column, MOST_PLACES, TableName, find_column, list_names};
 pub use connection::{Connection, Parameter, Row, Statement};
 pub use failure::{Cause, Failure};
 pub use keyset::Keyset;

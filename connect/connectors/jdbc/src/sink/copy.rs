@@ -128,6 +128,11 @@ impl KeyedTable {
         Ok(Page { rows, next })
     }
 
+    pub fn hash_keys(&self, rows: &[RowId]) -> Result<Vec<u64>, Failure> {
+        let hash = |(rank, key): (usize, Vec<String>)| hash_key(self.keys[rank].columns.iter().zip(key));
+        rows.iter().map(|RowId(bytes)| self.decode(bytes).map(hash)).collect()
+    }
+
     /// Begins a transaction that sees the later commits of other tasks.
     pub async fn lock(&self, connection: &mut Connection, rows: &[RowId]) -> Result<Vec<RowId>, Failure> {
         connection.begin_read_committed().await?;

@@ -1,8 +1,8 @@
 //! Keeps the [`TableState`] of each table that the sink evolves, in the table `klamm_columns` of the same schema.
 
 use super::{state::TableState, table::Table};
-use crate::database::{Cause, Connection, Dialect, Failure, HISTORY_TABLE, Statement, TableName};
-use klamm_connect_api::Remarks;
+use crate::database::{Cause, Connection, Dialect, Failure, Statement, TableName};
+use klamm_connect_api::{HISTORY_TABLE, Remarks};
 use klamm_connect_core::evolution::{Difference, Finding};
 use std::{
     collections::{BTreeMap, BTreeSet},

@@ -203,10 +203,13 @@ impl Task {
         }
 
         let connection = self.database.connection().await?;
-        let claims = self.claims.prepare(connection, &self.settings, claims::of_rows(runs, records)).await?;
+        let claims = claims::of_rows(runs, records);
+        for (table, entries) in &claims {
+            self.claims.prepare(connection, &self.settings, table, entries).await?;
+        }
         transaction::write(connection, &self.settings, opening, runs, rejects).await?;
-        for statement in claims {
-            connection.execute(statement).await?;
+        for (table, entries) in &claims {
+            self.claims.store(connection, table, entries).await?;
         }
         Ok(())
     }

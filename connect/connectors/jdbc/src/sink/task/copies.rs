@@ -3,7 +3,7 @@
 use super::Task;
 use crate::{
     database::{Dialect, Failure},
-    sink::{claims::Ledger, copy::KeyedTable, keys, lookup::Finder, names::find_table, table::Table},
+    sink::{claims::Entry, copy::KeyedTable, keys, lookup::Finder, names::find_table, table::Table},
 };
 use klamm_connect_api::{
     Copies, CopyTable, Depth, Error, Lookup, Page, Result, RowId, SinkRecord, SinkTask, StoredRow, Tolerance,
@@ -73,7 +73,9 @@ impl Copies for Task {
 
         let work = async {
             let copy = self.require_copy(topic).await?;
-            self.locked.insert(copy).lock(self.database.connection().await?, rows).await
+            let connection = self.database.connection().await?;
+            self.claims.prepare(connection, &self.settings, &copy.name, &[]).await?;
+            self.locked.insert(copy).lock(connection, rows).await
         };
         let outcome = work.await;
         self.settle(outcome)
@@ -81,7 +83,13 @@ impl Copies for Task {
 
     async fn delete(&mut self, _topic: &str, rows: &[RowId]) -> Result<()> {
         let copy = self.take_lock()?;
-        let outcome = async { copy.delete(self.database.connection().await?, rows).await }.await;
+        let work = async {
+            let connection = self.database.connection().await?;
+            let entries = Vec::from_iter(copy.hash_keys(rows)?.into_iter().map(|key| Entry::new(key, None)));
+            self.claims.store(connection, &copy.name, &entries).await?;
+            copy.delete(connection, rows).await
+        };
+        let outcome = work.await;
         self.settle(outcome)
     }
 
@@ -122,12 +130,14 @@ impl Copies for Task {
 
     async fn claim(&mut self, topic: &str, writer: &str, key_hashes: Vec<u64>) -> Result<()> {
         let work = async {
-            let all = [(Ledger::new(&self.require_copy(topic).await?.name, writer), key_hashes)];
+            let table = self.require_copy(topic).await?.name;
+            let entries = Vec::from_iter(key_hashes.into_iter().map(|key| Entry::new(key, Some(writer))));
             let connection = self.database.connection().await?;
-            for statement in self.claims.prepare(connection, &self.settings, all.into()).await? {
-                connection.run(statement).await?;
-            }
-            Ok(())
+
+            self.claims.prepare(connection, &self.settings, &table, &entries).await?;
+            connection.begin().await?;
+            self.claims.store(connection, &table, &entries).await?;
+            connection.commit().await
         };
         let outcome = work.await;
         self.settle(outcome)
@@ -137,7 +147,7 @@ impl Copies for Task {
         let work = async {
             let connection = self.database.connection().await?;
             let (table, _) = find_table(&self.settings, connection, topic).await?;
-            self.claims.read(connection, &self.settings, &Ledger::new(&table, writer), after).await
+            self.claims.read(connection, &self.settings, &table, writer, after).await
         };
         let outcome = work.await;
         self.settle(outcome)

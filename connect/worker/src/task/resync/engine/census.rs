@@ -43,6 +43,8 @@ pub struct Census<'a> {
     history: History,
     /// The key hashes of the unconfirmed rows that the source has had.
     claimed: Fingerprints,
+    /// The copy should have claims, and the source has none.
+    lacks_claims: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -106,6 +108,7 @@ impl<'a> Census<'a> {
             is_shared: scope.doubts.contains(&Doubt::OtherWriters),
             history: History::default(),
             claimed: Fingerprints::default(),
+            lacks_claims: false,
         }
     }
 
@@ -148,6 +151,7 @@ impl<'a> Census<'a> {
         }
         if surplus.has_unknown {
             doubts.push(Doubt::UnknownRows);
+            doubts.extend(self.lacks_claims.then_some(Doubt::NoClaims));
         }
         doubts.extend(surplus.has_former.then_some(Doubt::FormerWriter));
         doubts.extend((surplus.archived > 0).then_some(Doubt::ArchivedRows));
@@ -318,7 +322,7 @@ impl<'a> Census<'a> {
         Ok(surplus)
     }
 
-    /// Keeps only the claims of unconfirmed rows, because a table can have had far more rows than it has.
+    /// Keeps only the claims of unconfirmed rows, which are usually few.
     async fn read_claims(&mut self, site: &mut dyn Site, ranges: &[KeyRange]) -> Result<()> {
         let mut unconfirmed = Fingerprints::default();
         let mut scan = Scan { ranges, cursor: None };
@@ -328,6 +332,7 @@ impl<'a> Census<'a> {
             self.check_rows(unconfirmed.count())?;
         }
 
+        self.lacks_claims = !self.scope.is_archive();
         let mut cursor = None;
         loop {
             let page = site.read_claims(cursor.as_deref()).await?;
@@ -335,6 +340,7 @@ impl<'a> Census<'a> {
                 .iter()
                 .filter(|hash| unconfirmed.contains(hash))
                 .for_each(|hash| self.claimed.insert(hash));
+            self.lacks_claims &= page.rows.is_empty();
             cursor = page.next;
             if cursor.is_none() {
                 return self.check_memory();

@@ -32,6 +32,7 @@ pub enum Doubt {
     FormerWriter,
     Polling,
     UnknownRows,
+    NoClaims,
 }
 
 impl Doubt {
@@ -60,6 +61,10 @@ impl fmt::Display for Doubt {
             Self::ArchivedRows => "the copy has kept rows whose deletes are in the topic",
             Self::FormerWriter => "a deleted connector wrote some of the rows",
             Self::Polling => "a polling source never sends deletes",
+            Self::NoClaims => {
+                "the table klamm_keys, which would show that, is missing, is closed to the sink's user, or has no key \
+                 of this copy"
+            }
             Self::UnknownRows => {
                 "nothing shows that this source wrote the extra rows, and not another writer"
             }
