@@ -46,6 +46,7 @@ class SecuredKafka(Cluster):
         self.run("users", "set", "dr", "--password-file", "-", stdin=PASSWORD)
         self.allow("--topic", "Read", "Describe", "DescribeConfigs")
         self.allow("--group", "Describe")
+        self.allow("--transactional-id", "Describe")
 
     def run(self, *words, **options):
         klamm(*words, "-b", self.bootstrap, "--timeout=120", **options)
@@ -58,10 +59,10 @@ class SecuredKafka(Cluster):
         trust = {"ssl.truststore.type": "PEM", "ssl.truststore.location": self.folder / "source.pem"}
         return write_properties(self.folder / "client.properties", {"security.protocol": "SASL_SSL"} | login | trust)
 
-    def start_standby(self, folder, password=PASSWORD):
-        settings = {
+    def start_standby(self, folder, password=PASSWORD, settings=None):
+        own = {
             "klamm.standby.bootstrap.servers": ",".join(self.secure),
             "klamm.standby.client.properties.file": self.write_credentials(password),
             "klamm.standby.accept.open": "true",
         }
-        return standby_of(self, folder, settings=settings)
+        return standby_of(self, folder, settings=own | (settings or {}))

@@ -8,6 +8,7 @@ from confluent_kafka import KafkaError, KafkaException, TopicPartition
 from confluent_kafka.admin import ConfigResource, NewPartitions, NewTopic
 from harness.klamm import Cluster, klamm
 from harness.processes import eventually, http
+from secured_kafka import SecuredKafka
 from standbys import (
     begin,
     command,
@@ -79,29 +80,58 @@ def test_offsets_transactions_and_settings_are_identical(source, tmp_path):
     eventually("the metrics say so", lambda: "klamm_standby 1" in str(http("GET", standby.http[0] + "/metrics")[1]))
 
 
-def test_group_offsets_wait_for_the_output_before_them(source, tmp_path):
+def test_offsets_and_log_starts_wait_for_the_output_before_them(tmp_path):
+    prompt = {"log.retention.check.interval.ms": 500, "log.initial.task.delay.ms": 0}
+    source = SecuredKafka(tmp_path / "source", settings=prompt)
     for topic in ("input", "output", "offsets"):
         source.create_topic(topic)
+    source.create_topic("expiring", config={"retention.ms": 1000})
     source.produce("input", [b"x"] * 10)
     commit(source, "app", "input", 2, "note")
-    standby = standby_of(source, tmp_path / "standby", settings={"klamm.standby.connector.offsets.topics": "offsets"})
+    standby = source.start_standby(tmp_path / "standby", settings={"klamm.standby.connector.offsets.topics": "offsets"})
     eventually("the offset is copied", lambda: committed(standby, "app") == {("input", 0): (2, "note")})
 
-    producer = transactional(source, "app")
-    begin(producer, "output", b"undecided")
+    denial = ["--deny-principal", "dr", "--topic", "output", "--operation=Read"]
+    source.run("acls", "add", *denial)
+    wait_for_problem(standby, "output-0 is not copied")
+    source.produce("output", [b"result"])
     commit(source, "app", "input", 7)
+    delete_records(source, "input", 7)
     source.produce("offsets", [b"position"])
-    wait_until_equal(source, standby, "output")
+
+    source.produce("expiring", [b"old"])
+    eventually("retention goes on", lambda: standby.count("expiring") == 1 and values(standby, "expiring") == [])
     eventually("rounds have passed", lambda: command(standby, "status")["offsets_age_millis"] > 4000)
     assert committed(standby, "app") == {("input", 0): (2, "note")}
-    assert values(standby, "offsets") == []
+    assert (len(values(standby, "input")), values(standby, "offsets")) == (10, [])
 
-    producer.commit_transaction()
+    source.run("acls", "remove", *denial)
     eventually("the offset passes", lambda: committed(standby, "app") == {("input", 0): (7, "")})
-    wait_until_equal(source, standby, "offsets")
+    for topic in ("offsets", "input"):
+        wait_until_equal(source, standby, topic)
 
     commit(source, "app", "input", 1)
     eventually("the reset is followed", lambda: committed(standby, "app") == {("input", 0): (1, "")})
+
+    delete_records(source, "input", 9)
+    command(standby, "promote")
+    assert len(values(standby, "input")) == 1
+
+
+def test_an_open_transaction_holds_back_no_offsets(source, tmp_path):
+    for topic in ("input", "output"):
+        source.create_topic(topic)
+    source.produce("input", [b"x"] * 10)
+    standby = standby_of(source, tmp_path / "standby")
+
+    producer = transactional(source, "job")
+    begin(producer, "output", b"undecided")
+    commit(source, "billing", "input", 7)
+    eventually("the offset passes", lambda: committed(standby, "billing") == {("input", 0): (7, "")})
+    assert values(standby, "output") == []
+
+    refused = klamm("standby", "promote", "--wait", "8s", "-b", standby.bootstrap, check=False)
+    assert refused.returncode == 1 and "output-0 has an open transaction" in refused.stderr
 
 
 def test_connector_offsets_are_excluded_only_with_their_tenant(source, tmp_path):

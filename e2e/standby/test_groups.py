@@ -1,8 +1,10 @@
 """Groups that the source hides or deletes, and groups that read in both clusters."""
 
+import uuid
 from contextlib import closing
 
-from confluent_kafka import Consumer
+from background import running
+from confluent_kafka import Consumer, ConsumerGroupTopicPartitions, TopicPartition
 from harness.klamm import Cluster, klamm
 from harness.processes import eventually
 from secured_kafka import SecuredKafka
@@ -48,6 +50,30 @@ def test_a_trial_and_a_deletion_leave_no_offsets_behind(source, tmp_path):
 
     command(standby, "promote")
     assert (offsets(standby, "tried"), offsets(standby, "deleted")) == ({"orders": 70}, {})
+
+
+def test_offsets_go_on_while_topics_are_created_and_groups_deleted(tmp_path):
+    source = Cluster(tmp_path / "source").start()
+    fill(source, "orders")
+    admin = source.admin()
+    old = [f"old-{number}" for number in range(600)]
+    for group in old:
+        offsets_of_group = ConsumerGroupTopicPartitions(group, [TopicPartition("orders", 0, 1)])
+        admin.alter_consumer_group_offsets([offsets_of_group])[group].result()
+
+    def create_topics(stopped):
+        while not stopped.wait(0.1):
+            source.create_topic(f"new-{uuid.uuid4()}")
+
+    standby = standby_of(source, tmp_path / "standby")
+    eventually("the groups are copied", lambda: command(standby, "status")["groups"] == len(old))
+    with running(create_topics):
+        for deleted in admin.delete_consumer_groups(old).values():
+            deleted.result()
+        commit(source, "billing", "orders", 9)
+        wait_for_offsets(standby, "billing", orders=9)
+        for group in (old[0], old[-1]):
+            wait_for_offsets(standby, group)
 
 
 def test_a_group_moves_topic_by_topic(tmp_path):

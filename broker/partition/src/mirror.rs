@@ -11,12 +11,12 @@
 
 use super::{Partition, ProduceError, Shard, partition::QueuedBatch, watch::PartitionEvent};
 use crate::mutants;
-use klamm_log::{Marker, MarkerCheck, Mirroring};
+use klamm_log::{Marker, MarkerCheck, Mirroring, OpenTransaction};
 use klamm_protocol::ErrorCode;
 use klamm_records::{Batches, HEADER_BYTES, ValidatedBatch};
 use klamm_replication::{Acks, Event, Refusal};
 use klamm_storage::{Limit, Origin};
-use klamm_types::{Bytes, FileSlice, LeaderEpoch, Now, Offset, TopicIdPartition, invariant};
+use klamm_types::{Bytes, FileSlice, LeaderEpoch, Now, Offset, TopicIdPartition, Wall, invariant};
 
 /// A copy that can take batches now.
 #[derive(Clone, Debug)]
@@ -37,17 +37,21 @@ pub struct MirrorAppend {
     pub end: Offset,
     /// Whole batches with `epoch`.
     pub records: Bytes,
-    /// The start of the source's log.
     pub log_start: Offset,
+    /// The start of the source's log, and the time before which records have expired. The log start also passes the
+    /// records that are before both.
+    pub expiry: Option<(Offset, Wall)>,
 }
 
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub struct MirrorLog {
     pub id: TopicIdPartition,
     pub epoch: LeaderEpoch,
     pub committed: Offset,
     pub stable: Offset,
-    pub open_transactions: usize,
+    pub end: Offset,
+    /// Those at `end`.
+    pub open_transactions: Vec<OpenTransaction>,
     /// Nothing more is copied, and all records are committed.
     pub is_final: bool,
 }
@@ -144,11 +148,20 @@ impl Partition {
             self.count_mirrored(&append.records);
         }
 
-        let start = append.log_start.min(self.log.high_watermark());
+        let expired = append.expiry.and_then(|(start, time)| Some(self.first_unexpired(time)?.min(start)));
+        let start = append.log_start.max(expired.unwrap_or_default()).min(self.log.high_watermark());
         if start > self.log.earliest() {
             self.expire_before(start)?;
         }
         Ok((self.log.earliest(), self.log.end()))
+    }
+
+    /// `None` if that is unknown, because the disk fails or the oldest records are only in the bucket.
+    fn first_unexpired(&mut self, time: Wall) -> Option<Offset> {
+        if self.log.earliest() < self.log.start() {
+            return None;
+        }
+        Some(self.log.offset_for_timestamp(time).ok()?.map_or(self.log.end(), |found| found.offset))
     }
 
     fn count_mirrored(&mut self, records: &Bytes) {
@@ -212,7 +225,8 @@ impl Shard {
                 epoch: partition.epoch(),
                 committed: log.high_watermark(),
                 stable: log.last_stable_offset(),
-                open_transactions: log.open_transactions().count(),
+                end: log.end(),
+                open_transactions: log.open_transactions().collect(),
                 is_final: mirroring != Mirroring::Following && log.high_watermark() == log.end(),
             });
         }

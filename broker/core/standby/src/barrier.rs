@@ -1,18 +1,30 @@
-//! Copies the offsets of groups and connectors, so that none is ahead of the output that was acknowledged before it.
+//! Releases all progress of the source, so that none is ahead of the output that was acknowledged before it. Progress
+//! is the offsets of groups and connectors, and the log starts: Kafka Streams deletes the input that it has committed.
 //!
-//! 1. A [`Sample`] reads the offsets first, and then the high watermarks of all topics. A pipeline commits an offset
-//!    only after its output is acknowledged, so that output is below these high watermarks. They are the *barrier*.
-//! 2. The barrier is reached when the last stable offset of each copy has reached it. The output is then committed
-//!    here, and in no transaction that a failover would abort. The copy must also have been compared with the source
-//!    since the sample, or its offsets could be those of records that the source has replaced.
+//! 1. A [`Sample`] reads the log starts, the offsets, and then the high watermarks of all topics. A pipeline makes
+//!    progress only after its output is acknowledged, so that output is below these high watermarks. They are the
+//!    *barrier*.
+//! 2. The barrier is reached when each copy has committed its records, and none is in a transaction that a failover
+//!    would abort. The copy must also have been compared with the source since the sample, or its offsets could be
+//!    those of records that the source has replaced.
 //! 3. Then the coordinators commit the offsets, and the topics of connector offsets are copied up to their own ends
 //!    in the sample.
+//! 4. Once the offsets are committed, the log starts move up to those in the sample.
 //!
-//! A newer sample never replaces a pending barrier, because a standby that lags would reach none. It only removes the
-//! topics that the source has deleted. To give a barrier up is always safe.
+//! A transaction that its coordinator calls ongoing after the offsets were read has acknowledged no output, so it may
+//! stay open. The producer's earlier transactions were complete by then, so their markers are below the barrier. The
+//! log alone proves nothing, because markers are written after the commit is acknowledged.
+//!
+//! Records that the source deletes before they are copied may be the output of one stage and the input of the next.
+//! They may be missing only below the log starts of the sample, because only then is their own output below the
+//! barrier.
+//!
+//! A newer sample replaces a pending barrier only if that cannot be reached, or waits in vain, because a standby that
+//! lags would reach none. To give a barrier up is always safe.
 
 use crate::{
-    GroupOffsets, GroupOutcome, Position, Release, Sample, Standing, Supervisor, TopicSample, mutants,
+    GroupOffsets, GroupOutcome, Position, Release, Sample, Standing, Supervisor, TopicOffsets, TopicSample,
+    mutants, supervisor::Observed,
 };
 use klamm_metadata::{
     Image,
@@ -43,6 +55,7 @@ pub(crate) enum Shortfall {
     Stopped,
     Behind,
     OpenTransaction,
+    Missed,
 }
 
 impl Shortfall {
@@ -52,7 +65,23 @@ impl Shortfall {
             Self::Stopped => "is stopped",
             Self::Behind => "is behind",
             Self::OpenTransaction => "has an open transaction",
+            Self::Missed => "lacks records that the source has deleted meanwhile",
         }
+    }
+}
+
+impl Observed {
+    /// Returns true if all transactions before `end` have ended, except those of the `undecided` producers.
+    fn is_stable(&self, end: Offset, undecided: &BTreeSet<i64>) -> bool {
+        let is_harmless = |(producer, first): &(i64, i64)| *first >= end.0 || undecided.contains(producer);
+        let known = self.transactions.as_ref().filter(|known| known.log_end >= end.0);
+
+        self.report.stable >= end.0 || known.is_some_and(|known| known.open.iter().all(is_harmless))
+    }
+
+    fn has_missed(&self, start: Offset, end: Offset) -> bool {
+        let overlaps = |(from, to): &(i64, i64)| start.0.max(*from) < end.0.min(*to);
+        self.report.missed.iter().any(overlaps) && !mutants::PassBarrierOverGap.active()
     }
 }
 
@@ -102,7 +131,7 @@ impl Supervisor {
             }
         }
 
-        if self.barrier.is_none() {
+        if self.barrier.as_ref().is_none_or(|pending| self.is_superseded(image, pending, &sample)) {
             self.barriers_begun += 1;
             self.barrier = Some(Barrier {
                 id: u64::from(self.epoch.0.cast_unsigned()) << 32 | u64::from(self.barriers_begun),
@@ -116,13 +145,25 @@ impl Supervisor {
         self.advance_barrier(image);
     }
 
+    fn is_superseded(&self, image: &Image, pending: &Barrier, newer: &Sample) -> bool {
+        match self.shortfall(image, pending).filter(|_| pending.groups.is_none()) {
+            Some((_, _, Shortfall::Missed)) => true,
+            Some((name, index, Shortfall::OpenTransaction)) => {
+                let observed = image.topic(&name).and_then(|topic| self.observed(topic.id, index));
+                let end = pending.sample.topics[&name].ends[index.0 as usize];
+                observed.is_some_and(|one| one.is_stable(end, &newer.undecided))
+            }
+            _ => false,
+        }
+    }
+
     pub(crate) fn advance_barrier(&mut self, image: &Image) {
         let Some(mut barrier) = self.barrier.take().filter(|_| Role::is_standby(image)) else { return };
 
         if barrier.groups.is_none()
             && (self.shortfall(image, &barrier).is_none() || mutants::CommitOffsetsBeforeRecords.active())
         {
-            barrier.groups = Some(self.open_barrier(image, &barrier.sample));
+            barrier.groups = Some(self.open_barrier(image, &mut barrier.sample));
         }
         if barrier.groups.as_ref().is_none_or(|groups| !groups.is_empty()) {
             self.barrier = Some(barrier);
@@ -131,6 +172,13 @@ impl Supervisor {
 
         let is_later = self.copied.as_ref().is_none_or(|copied| copied.began <= barrier.sample.began);
         invariant("offsets_are_copied_in_their_order", is_later);
+        for (name, topic) in &barrier.sample.topics {
+            if topic.starts.iter().any(|start| start.0 > 0)
+                && let Standing::Copied(copy) = self.standing(image, name, topic.id)
+            {
+                self.starts.insert(copy, topic.starts.clone());
+            }
+        }
         self.copied = Some(barrier.sample);
         self.uncopied_groups = barrier.uncopied_groups;
     }
@@ -144,10 +192,16 @@ impl Supervisor {
         let topics = barrier.sample.topics.iter().filter(|(name, _)| !barrier.deleted.contains(*name));
 
         topics.filter(|(name, _)| !self.selection.holds(name)).find_map(|(name, topic)| {
+            // A partition that has never been written has no output.
+            let mut written = topic.indexed_ends().filter(|(_, end)| end.0 > 0).peekable();
+            let first = written.peek()?.0;
+
             let (index, shortfall) = match self.standing(image, name, topic.id) {
-                Standing::Copied(_) => self.shortfall_of(image, name, topic, &barrier.sample)?,
+                Standing::Copied(_) => {
+                    self.shortfall_of(image, name, written, &barrier.sample, &barrier.sample.undecided)?
+                }
                 Standing::Demoted if barrier.ignores_demoted => return None,
-                Standing::Missing | Standing::Demoted => (PartitionIndex(0), Shortfall::NoCopy),
+                Standing::Missing | Standing::Demoted => (first, Shortfall::NoCopy),
                 Standing::Excluded | Standing::Recreated | Standing::NameTaken | Standing::Promoted => {
                     return None;
                 }
@@ -156,37 +210,68 @@ impl Supervisor {
         })
     }
 
-    /// The first partition of a copy that lacks something of `theirs`.
+    /// The first partition of a copy that lacks something below its end in `sample`. The transactions of the
+    /// `undecided` producers may be open.
     pub(crate) fn shortfall_of(
         &self,
         image: &Image,
         name: &Str,
-        theirs: &TopicSample,
+        mut ends: impl Iterator<Item = (PartitionIndex, Offset)>,
         sample: &Sample,
+        undecided: &BTreeSet<i64>,
     ) -> Option<(PartitionIndex, Shortfall)> {
         if let Some(index) = Stop::all(image, name).into_keys().next() {
             return Some((index, Shortfall::Stopped));
         }
 
         let copy = image.topic(name).map(|topic| topic.id).unwrap_or_default();
-        (0..).map(PartitionIndex).zip(&theirs.ends).find_map(|(index, end)| {
+        let starts = &sample.topics.get(name)?.starts;
+        ends.find_map(|(index, end)| {
+            let start = starts.get(index.0 as usize).copied().unwrap_or(Offset(0));
             let shortfall = match self.observed(copy, index) {
                 None => Shortfall::NoCopy,
                 Some(one) if one.report.stop.is_some() => Shortfall::Stopped,
-                Some(one) if Offset(one.report.end) < *end => Shortfall::Behind,
-                Some(one) if Offset(one.report.stable) < *end => Shortfall::OpenTransaction,
+                Some(one) if Offset(one.report.end) < end => Shortfall::Behind,
+                Some(one) if !one.is_stable(end, undecided) => Shortfall::OpenTransaction,
                 Some(one) if one.checked < Some(sample.ended) => Shortfall::Behind,
+                Some(one) if one.has_missed(start, end) => Shortfall::Missed,
                 Some(_) => return None,
             };
             Some((index, shortfall))
         })
     }
 
-    /// Lets the offsets of connectors pass, and returns those of the groups.
-    fn open_barrier(&mut self, image: &Image, sample: &Sample) -> BTreeMap<String, GroupOffsets> {
+    /// The offsets that a group gets in a copy. That is shorter than the sample if the source has deleted the topic
+    /// since.
+    fn within_copy(&self, copy: TopicId, theirs: &TopicSample, offsets: &TopicOffsets) -> TopicOffsets {
+        let limited = offsets.iter().filter_map(|(index, position)| {
+            let sampled = theirs.ends.get(usize::try_from(*index).ok()?)?.0;
+            let end = match self.observed(copy, PartitionIndex(*index)) {
+                None if sampled > 0 => return None,
+                observed => observed.map_or(0, |one| one.report.end),
+            };
+
+            // An offset that lies beyond the end in the source too is no position in the log, and stays as it is.
+            let offset = if end < sampled { position.offset.min(end) } else { position.offset };
+            Some((*index, Position { offset, ..position.clone() }))
+        });
+        limited.collect()
+    }
+
+    /// Lets the offsets of connectors pass, and returns those of the groups. Topics without a copy lose their progress
+    /// in `sample`, so that it never counts as copied.
+    fn open_barrier(&mut self, image: &Image, sample: &mut Arc<Sample>) -> BTreeMap<String, GroupOffsets> {
         let mut groups = BTreeMap::<String, GroupOffsets>::new();
-        for (name, topic) in &sample.topics {
-            let Standing::Copied(copy) = self.standing(image, name, topic.id) else { continue };
+        let mut uncopied = Vec::new();
+        for (name, topic) in sample.topics.iter().filter(|(_, topic)| !topic.is_new) {
+            let copy = match self.standing(image, name, topic.id) {
+                Standing::Copied(copy) => copy,
+                Standing::Missing | Standing::Demoted => {
+                    uncopied.push(name.clone());
+                    continue;
+                }
+                _ => continue,
+            };
             if self.selection.holds(name) {
                 self.limits.insert(copy, topic.ends.clone());
             }
@@ -194,7 +279,7 @@ impl Supervisor {
             for (group, offsets) in &topic.groups {
                 let all = groups.entry(group.to_string()).or_default();
                 all.is_share = sample.share_groups.contains(group);
-                all.topics.insert(copy.to_string(), offsets.clone());
+                all.topics.insert(copy.to_string(), self.within_copy(copy, topic, offsets));
             }
 
             // Only the answer of a group's coordinator proves that an offset is gone.
@@ -204,10 +289,20 @@ impl Supervisor {
                 if sample.read_groups.contains(group) {
                     let all = groups.entry(group.to_string()).or_default();
                     let now = all.topics.entry(copy.to_string()).or_default();
+                    let remaining = topic.groups.get(group);
                     for partition in offsets.keys() {
-                        now.entry(*partition).or_insert_with(Position::deleted);
+                        if remaining.is_none_or(|remaining| !remaining.contains_key(partition)) {
+                            now.insert(*partition, Position::deleted());
+                        }
                     }
                 }
+            }
+        }
+
+        for name in uncopied {
+            if let Some(topic) = Arc::make_mut(sample).topics.get_mut(&name) {
+                topic.starts.clear();
+                topic.groups.clear();
             }
         }
         groups
@@ -225,3 +320,6 @@ impl Supervisor {
         groups
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -5,7 +5,8 @@
 //! 1. two samples in a row, both begun after the command, have the same ends and the same offsets for the topic,
 //! 2. no group with offsets in it has members, or offsets in an open transaction,
 //! 3. the last stable offsets of the copy have reached these ends, so it has all records and no transaction is open,
-//! 4. the coordinators have committed these offsets, and the standby may describe all groups.
+//! 4. the coordinators have committed these offsets, and the standby may describe all groups,
+//! 5. the copy has deleted the records that the source has.
 
 use crate::{GroupOutcome, Sample, Standing, Supervisor, source::HIDES_GROUPS};
 use klamm_metadata::{
@@ -17,7 +18,7 @@ use klamm_metadata::{
 };
 use klamm_protocol::ErrorCode;
 use klamm_types::{Mono, Now, Str, TopicId, Wall};
-use std::time::Duration;
+use std::{collections::BTreeSet, time::Duration};
 
 /// An older sample says nothing about the source now.
 const SAMPLE_LASTS: Duration = Duration::from_secs(5);
@@ -160,10 +161,12 @@ impl Supervisor {
         if let Some(group) = theirs.active_groups.first() {
             return Some(format!("the group {group} still consumes {name} in the source"));
         }
-        if previous.topics.get(name) != Some(theirs) {
+        if theirs.is_new || previous.topics.get(name) != Some(theirs) {
             return Some(format!("{name} still changes in the source"));
         }
-        if let Some((index, shortfall)) = self.shortfall_of(image, name, theirs, previous) {
+        if let Some((index, shortfall)) =
+            self.shortfall_of(image, name, theirs.indexed_ends(), previous, &BTreeSet::new())
+        {
             return Some(format!("{name}-{index} {}", shortfall.text()));
         }
 
@@ -176,6 +179,12 @@ impl Supervisor {
                 "the group offsets of {name} are not copied yet{}",
                 cause.unwrap_or_default()
             ));
+        }
+        for ((index, _), start) in topic.indexed().zip(&theirs.starts) {
+            let kept_from = self.observed(topic.id, index).and_then(|one| one.report.kept_from);
+            if kept_from.is_some_and(|offset| offset < start.0) {
+                return Some(format!("{name}-{index} still has records that the source has deleted"));
+            }
         }
         theirs.groups.keys().find_map(|group| match self.uncopied_groups.get(group.as_str())? {
             GroupOutcome::Refused(reason) => {

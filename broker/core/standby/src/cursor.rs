@@ -5,11 +5,13 @@
 //!    each fetch names that epoch, so one comparison holds until the epoch ends.
 //! 2. The batches after it keep all their bytes, except for the leader epoch. That is outside the checksum, and must be
 //!    the local one, or replicas and consumers would take it for a truncation.
-//! 3. If the source has deleted the next records, empty batches take their offsets, and then the log start moves past
-//!    them. So the log only ever grows, and followers, tiered storage and the backup need no special case. The open
-//!    transactions get abort markers among these offsets, because their own markers may have been there.
+//! 3. If the source has deleted the next records, empty batches take their offsets. So the log only ever grows, and
+//!    followers, tiered storage and the backup need no special case. The open transactions get abort markers among
+//!    these offsets, because their own markers may have been there.
 //! 4. A tombstone stays in the source for `delete.retention.ms`. One that the copy lacks was written after the copy
 //!    last had everything. So missing offsets can hide a tombstone only if that is longer ago, and then the copy stops.
+//! 5. The log start follows the source's only as far as the barrier has released it, or the records have expired. So
+//!    retention goes on while the barrier waits.
 
 use crate::mutants;
 use klamm_metadata::decide::standby::{Stop, StopCause};
@@ -17,10 +19,13 @@ use klamm_records::{
     Attributes, Batch, BatchHeader, Batches, HEADER_BYTES, MalformedBatch, NO_TIMESTAMP, crc_of,
 };
 use klamm_types::{Bytes, LeaderEpoch, Mono, Offset, ProducerEpoch, ProducerId, Sequence, invariant};
-use std::time::Duration;
+use std::{ops::Range, time::Duration};
 
 /// The offsets in a segment differ by less than 2³¹.
 const FILLER_OFFSETS_MAX: i64 = 1 << 30;
+
+/// Further ranges of missed records are merged.
+const MISSED_MAX: usize = 16;
 
 /// The part of a fetch response for one partition.
 #[derive(Clone, Debug)]
@@ -41,6 +46,8 @@ pub struct CopyRules {
     pub stored_age: Duration,
     /// No batch may end after this offset.
     pub limit: Option<Offset>,
+    /// The log start that the barrier has released.
+    pub released_start: Offset,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -50,6 +57,8 @@ pub enum Step {
     Append {
         records: Bytes,
         log_start: Offset,
+        /// A new start of the source. The log start also passes the expired records before it.
+        source_start: Option<Offset>,
     },
     /// Ask the source for its start and its end, and call [`Cursor::check_bounds`].
     CheckBounds,
@@ -80,6 +89,9 @@ pub struct Cursor {
     /// The last time at which the copy had no records.
     was_empty: Option<Mono>,
     gap: Option<(Offset, Offset)>,
+    missed: Vec<Range<Offset>>,
+    /// The last start of the source that a [`Step::Append`] has named.
+    named_start: Offset,
 }
 
 impl Cursor {
@@ -125,6 +137,26 @@ impl Cursor {
     #[must_use]
     pub fn gap(&self) -> Option<(Offset, Offset)> {
         self.gap
+    }
+
+    /// The offsets at which the copy may lack records that the source has deleted.
+    #[must_use]
+    pub fn missed(&self) -> &[Range<Offset>] {
+        &self.missed
+    }
+
+    /// The log start, while the copy has records that the source has deleted.
+    #[must_use]
+    pub fn kept_from(&self) -> Option<Offset> {
+        (self.start < self.source_start.min(self.end)).then_some(self.start)
+    }
+
+    fn miss(&mut self, range: Range<Offset>) {
+        self.missed.push(range);
+        if self.missed.len() > MISSED_MAX {
+            let (oldest, next) = (self.missed.remove(0), &mut self.missed[0]);
+            *next = oldest.start.min(next.start)..oldest.end.max(next.end);
+        }
     }
 
     /// `None` while the next batch is known to exceed `limit`.
@@ -185,8 +217,11 @@ impl Cursor {
 
         self.is_verified = true;
         self.source_start = self.source_start.max(answer.log_start);
+        if self.checked.is_none() && self.kept_from().is_some() {
+            self.miss(self.start..self.source_start.min(self.end)); // an earlier leader may have filled these offsets
+        }
         self.checked = Some(answer.made);
-        if self.start == self.end {
+        if self.start.max(self.source_start) >= self.end {
             self.was_empty = Some(answer.made);
         }
         if self.end >= answer.high_watermark {
@@ -204,7 +239,7 @@ impl Cursor {
         if self.may_lack_tombstone(&batches, rules, now) {
             return Step::Stop(self.stop(StopCause::Compacted, self.end));
         }
-        self.append(&batches, answer.high_watermark, rules.epoch)
+        self.append(&batches, answer.high_watermark, rules)
     }
 
     fn may_lack_tombstone(&self, batches: &[Batch], rules: CopyRules, now: Mono) -> bool {
@@ -222,7 +257,7 @@ impl Cursor {
         })
     }
 
-    fn append(&mut self, batches: &[Batch], high_watermark: Offset, epoch: LeaderEpoch) -> Step {
+    fn append(&mut self, batches: &[Batch], high_watermark: Offset, rules: CopyRules) -> Step {
         let next = match batches.first() {
             Some(first) => first.header().base_offset,
             None if high_watermark == self.source_start => high_watermark,
@@ -232,7 +267,7 @@ impl Cursor {
         let mut headers = Vec::new();
         let mut records = Vec::with_capacity(batches.iter().map(|batch| batch.bytes().len()).sum());
         let mut add = |header: BatchHeader, body: &[u8]| {
-            let header = BatchHeader { leader_epoch: epoch, ..header };
+            let header = BatchHeader { leader_epoch: rules.epoch, ..header };
             records.extend_from_slice(&header.to_bytes());
             records.extend_from_slice(body);
             headers.push(header);
@@ -246,6 +281,10 @@ impl Cursor {
                 add(BatchHeader { base_offset: end, ..*marker.header() }, &marker.body());
                 end = end.plus(1);
             }
+
+            // The source may have committed the transactions that are aborted here.
+            let first = if aborts.is_empty() { self.end } else { self.start };
+            self.miss(first..self.source_start);
             self.gap = (self.end > Offset(0)).then_some((self.end, self.source_start.plus(-1)));
         }
         while end < next && (is_overtaken || next.0 - end.0 > FILLER_OFFSETS_MAX) {
@@ -257,15 +296,22 @@ impl Cursor {
 
         invariant("a_copy_only_grows", headers.first().is_none_or(|first| first.base_offset >= self.end));
         self.appending = headers.last().copied();
-        if records.is_empty() && self.source_start.min(self.end) <= self.start {
+
+        let is_early = mutants::FollowLogStartAtOnce.active();
+        let log_start =
+            if is_early { self.source_start } else { self.source_start.min(rules.released_start) };
+        let source_start = Some(self.source_start).filter(|start| *start > self.named_start.max(self.start));
+        if records.is_empty() && source_start.is_none() && log_start.min(self.end) <= self.start {
             return Step::Nothing;
         }
-        Step::Append { records: records.into(), log_start: self.source_start }
+        self.named_start = self.source_start;
+        Step::Append { records: records.into(), log_start, source_start }
     }
 
     /// Takes the bounds of the log after a [`Step::Append`]. Returns false if the cursor must be opened again.
     pub fn appended(&mut self, start: Offset, end: Offset) -> bool {
         self.start = start;
+        self.missed.retain(|range| range.end > start);
         let Some(last) = self.appending.take() else { return end == self.end };
 
         self.end = end;
@@ -336,8 +382,13 @@ mod tests {
     use klamm_types::Wall;
 
     const HOUR: Duration = Duration::from_secs(3600);
-    const PLAIN: CopyRules =
-        CopyRules { epoch: LeaderEpoch(9), tombstones_stay: None, stored_age: HOUR, limit: None };
+    const PLAIN: CopyRules = CopyRules {
+        epoch: LeaderEpoch(9),
+        tombstones_stay: None,
+        stored_age: HOUR,
+        limit: None,
+        released_start: Offset(0),
+    };
 
     fn batch(offset: i64, value: &str) -> Batch {
         let mut builder = BatchBuilder::new(Offset(offset), Compression::None).leader_epoch(LeaderEpoch(70));
@@ -424,6 +475,29 @@ mod tests {
         );
         assert!(cursor.appended(Offset(5), Offset(start + 1)));
         assert_eq!((cursor.gap(), cursor.synced()), (Some((Offset(5), Offset(start - 1))), Some(Mono(1))));
+        assert_eq!(cursor.missed().last(), Some(&(Offset(0)..Offset(start))));
+    }
+
+    #[test]
+    fn the_log_start_waits_for_its_release() {
+        let mut cursor = cursor();
+        assert_eq!(receive(&mut cursor, PLAIN, (0, 5), &[(4, "a")]), Err(Step::Nothing));
+
+        let answer =
+            Answer { records: Bytes::new(), log_start: Offset(4), high_watermark: Offset(5), made: Mono(3) };
+        let rules = |released| CopyRules { released_start: Offset(released), ..PLAIN };
+        let mut step = |released| match cursor.receive(&answer, rules(released), Mono(4)) {
+            Step::Append { log_start, source_start, .. } => {
+                assert!(cursor.appended(log_start, Offset(5)));
+                Some((log_start.0, source_start, cursor.kept_from()))
+            }
+            _ => None,
+        };
+
+        assert_eq!(step(0), Some((0, Some(Offset(4)), Some(Offset(0)))));
+        assert_eq!(step(0), None);
+        assert_eq!(step(2), Some((2, None, Some(Offset(2)))));
+        assert_eq!(step(9), Some((4, None, None)));
     }
 
     #[test]

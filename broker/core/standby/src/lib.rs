@@ -9,6 +9,7 @@ mod commands;
 mod cursor;
 mod messages;
 pub mod mutants;
+mod pace;
 mod selection;
 mod session;
 mod source;
@@ -20,8 +21,10 @@ mod topics;
 pub use commands::Change;
 pub use cursor::{Answer, CopyRules, Cursor, Step};
 pub use messages::{
-    GroupOffsets, GroupOutcome, Orders, PartitionReport, Position, Release, Report, TopicOffsets,
+    GroupOffsets, GroupOutcome, OpenTransactions, Orders, PartitionReport, Position, Release, Report,
+    TopicOffsets,
 };
+pub use pace::Pace;
 pub use selection::{BadPattern, Selection};
 pub use session::{FetchSession, Wanted};
 pub use source::{Listing, PROBED_GROUP, Sample, SourceSetting, SourceTopic, Standing, TopicSample};

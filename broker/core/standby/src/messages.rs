@@ -44,6 +44,24 @@ pub struct PartitionReport {
     pub trouble: Option<String>,
     /// The first and the last offset of records that the source deleted before they were copied.
     pub gap: Option<(i64, i64)>,
+    /// The ranges of offsets, each without its end, in which the copy may lack what the source has deleted.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub missed: Vec<(i64, i64)>,
+    /// The log start, while the copy has records that the source has deleted.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub kept_from: Option<i64>,
+    /// `None` if no transaction holds the last stable offset back.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub transactions: Option<OpenTransactions>,
+}
+
+/// The transactions that are open at the end of the leader's log, which may not be committed yet.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct OpenTransactions {
+    pub log_end: i64,
+    /// The producer id and the first offset of each.
+    pub open: Vec<(i64, i64)>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -67,6 +85,8 @@ pub struct Orders {
     pub status: Standby,
     /// The offsets up to which topics of connector offsets may be copied, by the id of the copy.
     pub limits: BTreeMap<String, Vec<i64>>,
+    /// The offsets up to which the log starts may follow the source's, by the id of the copy.
+    pub starts: BTreeMap<String, Vec<i64>>,
     pub release: Option<Release>,
     /// Something waits for the next report.
     pub is_urgent: bool,

@@ -5,4 +5,8 @@ klamm_types::mutants! {
     FollowDivergedSource,
     /// A standby commits group offsets before it has the records that were written before them.
     CommitOffsetsBeforeRecords,
+    /// A standby deletes records as soon as the source has, before it has the output that was made of them.
+    FollowLogStartAtOnce,
+    /// A standby takes offsets that the source has deleted before they were copied for copied records.
+    PassBarrierOverGap,
 }

@@ -7,8 +7,8 @@ use klamm_protocol::{
 use klamm_types::{Offset, TopicIdPartition};
 use std::collections::BTreeMap;
 
-/// The fetch offset and the leader epoch of each partition.
-pub type Wanted = BTreeMap<TopicIdPartition, (Offset, i32)>;
+/// The fetch offset, the leader epoch and the most bytes of each partition.
+pub type Wanted = BTreeMap<TopicIdPartition, (Offset, i32, i32)>;
 
 #[derive(Debug, Default)]
 pub struct FetchSession {
@@ -27,7 +27,7 @@ impl FetchSession {
     }
 
     /// The caller adds the limits of the whole request.
-    pub fn request(&mut self, wanted: Wanted, partition_max_bytes: i32) -> FetchRequest {
+    pub fn request(&mut self, wanted: Wanted) -> FetchRequest {
         let mut changed: Vec<_> = wanted.iter().filter(|(id, at)| self.known.get(*id) != Some(*at)).collect();
         if !self.is_incremental() && !changed.is_empty() {
             // A broker fills its response in this order. Without a session, the last partitions would starve.
@@ -37,11 +37,11 @@ impl FetchSession {
         }
 
         let topics = changed.chunk_by(|(one, _), (next, _)| one.topic == next.topic).map(|run| {
-            let partitions = run.iter().map(|(id, (offset, epoch))| FetchPartition {
+            let partitions = run.iter().map(|(id, (offset, epoch, bytes))| FetchPartition {
                 partition: id.partition.0,
                 current_leader_epoch: *epoch,
                 fetch_offset: offset.0,
-                partition_max_bytes,
+                partition_max_bytes: *bytes,
                 ..Default::default()
             });
             FetchTopic { topic_id: run[0].0.topic.0, partitions: partitions.collect(), ..Default::default() }
@@ -87,9 +87,9 @@ mod tests {
     /// Returns the partitions that the request names, and those that it forgets.
     fn request(session: &mut FetchSession, offsets: &[(i32, i64)]) -> (Vec<i32>, Vec<i32>) {
         let id = |index| TopicIdPartition { topic: TopicId::default(), partition: PartitionIndex(index) };
-        let wanted = offsets.iter().map(|(index, offset)| (id(*index), (Offset(*offset), 0))).collect();
+        let wanted = offsets.iter().map(|(index, offset)| (id(*index), (Offset(*offset), 0, 1))).collect();
 
-        let request = session.request(wanted, 1);
+        let request = session.request(wanted);
         let named = request.topics.iter().flat_map(|topic| &topic.partitions).map(|one| one.partition);
         (named.collect(), request.forgotten_topics_data.into_iter().flat_map(|one| one.partitions).collect())
     }

@@ -5,7 +5,7 @@ use klamm_metadata::{
     Image,
     decide::standby::{Mirror, Stage},
 };
-use klamm_types::{Lineage, Mono, Offset, Str, TopicId};
+use klamm_types::{Lineage, Mono, Offset, PartitionIndex, Str, TopicId};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// No such group exists. The permission for it stands for that for all groups, or for consent to copy only some.
@@ -40,10 +40,10 @@ pub struct SourceSetting {
     pub is_own: bool,
 }
 
-/// The offsets of groups and connectors, and the ends that the other topics had afterwards.
+/// The log starts, then the offsets of groups and connectors, and the ends that the other topics had afterwards.
 ///
-/// Each topic had its id from before the offsets were read until after the ends, and no broker knew a further topic,
-/// partition or leader by then.
+/// Each topic with offsets had its id from before they were read until after that. The ends are those of all topics,
+/// partitions and leaders that any broker knew then.
 #[derive(Clone, Debug, Default)]
 pub struct Sample {
     pub began: Mono,
@@ -57,12 +57,18 @@ pub struct Sample {
     pub hidden_groups: BTreeSet<Str>,
     /// The standby may not describe [`PROBED_GROUP`], so the source's list may lack any group.
     pub hides_groups: bool,
+    /// The producers whose transaction had not begun to commit after the offsets were read, and before the ends.
+    pub undecided: BTreeSet<i64>,
     pub topics: BTreeMap<Str, TopicSample>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TopicSample {
     pub id: TopicId,
+    /// It was found after the offsets were read, so only its ends are known.
+    pub is_new: bool,
+    /// The log starts. A partition that was added meanwhile has none.
+    pub starts: Vec<Offset>,
     /// The high watermarks.
     pub ends: Vec<Offset>,
     pub groups: BTreeMap<Str, TopicOffsets>,
@@ -71,6 +77,10 @@ pub struct TopicSample {
 }
 
 impl TopicSample {
+    pub(crate) fn indexed_ends(&self) -> impl Iterator<Item = (PartitionIndex, Offset)> {
+        (0..).map(PartitionIndex).zip(self.ends.iter().copied())
+    }
+
     /// Ignores the answer for a partition in which the group has no offset.
     pub fn add(&mut self, group: &Str, partition: i32, position: Position) {
         if position.offset >= 0 {

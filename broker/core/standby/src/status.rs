@@ -278,9 +278,11 @@ impl Supervisor {
             let text = format!("all group offsets wait for {name}-{index}, which {}", shortfall.text());
             let remedy = match shortfall {
                 // The RPO tells whether that is a problem.
-                Shortfall::Behind => return status.notes.push(text),
+                Shortfall::Behind | Shortfall::Missed => return status.notes.push(text),
                 Shortfall::OpenTransaction => {
-                    "End that transaction in the source: `klamm transactions list` shows it."
+                    "In the source, allow its principal Describe on the transactional id `*`, so that it can tell \
+                     running transactions from committed ones. If it has that, `klamm transactions list` there \
+                     shows whether the transaction hangs."
                 }
                 Shortfall::NoCopy | Shortfall::Stopped => "Solve the problem of that topic.",
             };

@@ -2,7 +2,8 @@
 //! and one sample, so nothing here is needed for safety after its loss.
 
 use crate::{
-    GroupOutcome, Listing, Orders, PartitionReport, Report, Sample, Selection, Standing, barrier::Barrier,
+    GroupOutcome, Listing, OpenTransactions, Orders, PartitionReport, Report, Sample, Selection, Standing,
+    barrier::Barrier,
 };
 use klamm_metadata::{
     Image, Resource, Topic,
@@ -27,6 +28,8 @@ pub(crate) struct Observed {
     pub report: PartitionReport,
     pub synced: Option<Mono>,
     pub checked: Option<Mono>,
+    /// The latest reported transactions whose log end is committed.
+    pub transactions: Option<OpenTransactions>,
 }
 
 #[derive(Debug, Default)]
@@ -44,8 +47,9 @@ pub struct Supervisor {
     pub(crate) barriers_begun: u32,
     /// The last sample whose offsets are all committed.
     pub(crate) copied: Option<Arc<Sample>>,
-    /// By the id of the copy.
+    /// The released ends of connector offsets, and the released log starts, by the id of the copy.
     pub(crate) limits: BTreeMap<TopicId, Vec<Offset>>,
+    pub(crate) starts: BTreeMap<TopicId, Vec<Offset>>,
     /// The groups that did not get their offsets from `copied`.
     pub(crate) uncopied_groups: BTreeMap<String, GroupOutcome>,
     /// The first and the last request of a planned promotion.
@@ -98,6 +102,14 @@ impl Supervisor {
                 let kept = known.synced.filter(|_| report.end >= known.report.end);
                 known.synced = report.synced_age.map(time).or(kept);
                 known.checked = report.checked_age.map(time);
+
+                // The log of a busy partition is seldom all committed, but that of its previous report is.
+                let mut candidates = vec![report.transactions.clone()];
+                if report.epoch == known.report.epoch && report.transactions.is_some() {
+                    candidates.extend([known.report.transactions.take(), known.transactions.take()]);
+                }
+                known.transactions = candidates.into_iter().flatten().find(|one| one.log_end <= report.end);
+
                 let source_end =
                     if report.source_end < 0 { known.report.source_end } else { report.source_end };
                 known.report = PartitionReport { source_end, ..report };
@@ -119,14 +131,16 @@ impl Supervisor {
         coordinator_of: impl Fn(&str) -> Option<BrokerId>,
         now: Mono,
     ) -> Orders {
-        let limits =
-            self.limits.iter().map(|(id, ends)| (id.to_string(), ends.iter().map(|end| end.0).collect()));
+        let encode = |offsets: &BTreeMap<TopicId, Vec<Offset>>| {
+            offsets.iter().map(|(id, all)| (id.to_string(), all.iter().map(|one| one.0).collect())).collect()
+        };
         let is_changing = Mirror::all(image)
             .any(|(_, one)| !matches!(one.stage, Stage::Following | Stage::Promoted | Stage::Demoted));
 
         Orders {
             status: self.status(image, now).summary(),
-            limits: limits.collect(),
+            limits: encode(&self.limits),
+            starts: encode(&self.starts),
             release: self.barrier.as_ref().and_then(|barrier| barrier.release(image, broker, coordinator_of)),
             is_urgent: is_changing || self.is_promoting(now),
         }
@@ -144,6 +158,7 @@ impl Supervisor {
         };
         self.partitions.retain(|id, _| is_mirror(&id.topic));
         self.limits.retain(|id, _| is_mirror(id));
+        self.starts.retain(|id, _| is_mirror(id));
 
         self.offer_barrier(image, sample, listing.is_standby);
     }

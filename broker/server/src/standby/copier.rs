@@ -15,7 +15,7 @@ use klamm_protocol::ErrorCode;
 use klamm_records::BatchHeader;
 use klamm_replication::Throttle;
 use klamm_sdk::{Metadata, PartitionKey, Watermarks};
-use klamm_standby::Cursor;
+use klamm_standby::{Cursor, Pace};
 use klamm_types::{BrokerId, LeaderEpoch, Mono, Offset, Str, TopicId, TopicIdPartition};
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -45,6 +45,8 @@ pub(super) struct CopiedTopic {
     pub mirror: Mirror,
     /// `delete.retention.ms`, if it is compacted.
     pub tombstones_stay: Option<Duration>,
+    /// `retention.ms`, if records expire.
+    pub retention_ms: Option<i64>,
     pub is_held: bool,
 }
 
@@ -53,6 +55,7 @@ pub(super) struct CopiedPartition {
     pub epoch: LeaderEpoch,
     pub phase: Phase,
     pub cursor: Cursor,
+    pub pace: Pace,
     retry_at: Mono,
     /// Since when it fails, and the last cause.
     pub trouble: Option<(Mono, String)>,
@@ -74,6 +77,8 @@ pub(super) struct Copies {
     pub fetchers: BTreeSet<BrokerId>,
     /// The offsets up to which held topics may be copied.
     pub limits: BTreeMap<TopicId, Vec<i64>>,
+    /// The log starts that the barrier has released.
+    pub starts: BTreeMap<TopicId, Vec<i64>>,
     pub throttle: Throttle,
 }
 
@@ -83,14 +88,18 @@ impl Copies {
             partitions: BTreeMap::new(),
             fetchers: BTreeSet::new(),
             limits: BTreeMap::new(),
+            starts: BTreeMap::new(),
             throttle: Throttle::new(now, Throttle::UNLIMITED),
         }
     }
 
     /// `None` if the topic is not held.
     pub(super) fn limit(&self, id: TopicIdPartition) -> Option<Offset> {
-        let limit = self.limits.get(&id.topic).and_then(|ends| ends.get(id.partition.0 as usize));
-        self.partitions.get(&id)?.topic.is_held.then(|| Offset(limit.copied().unwrap_or(0)))
+        self.partitions.get(&id)?.topic.is_held.then(|| released(&self.limits, id))
+    }
+
+    pub(super) fn released_start(&self, id: TopicIdPartition) -> Offset {
+        released(&self.starts, id)
     }
 
     pub(super) fn get(&mut self, id: TopicIdPartition, epoch: LeaderEpoch) -> Option<&mut CopiedPartition> {
@@ -107,6 +116,10 @@ impl Copies {
         })
         .collect()
     }
+}
+
+fn released(offsets: &BTreeMap<TopicId, Vec<i64>>, id: TopicIdPartition) -> Offset {
+    Offset(offsets.get(&id.topic).and_then(|all| all.get(id.partition.0 as usize)).copied().unwrap_or(0))
 }
 
 struct Due {
@@ -150,6 +163,7 @@ fn follow_image(broker: &Broker, image: &Image) {
             tombstones_stay: settings
                 .compact
                 .then(|| Duration::from_millis(settings.delete_retention_ms.unsigned_abs())),
+            retention_ms: Some(settings.retention_ms).filter(|millis| settings.delete && *millis >= 0),
             is_held: standby.selection.holds(&topic.name),
         });
 
@@ -168,6 +182,7 @@ fn follow_image(broker: &Broker, image: &Image) {
                     epoch,
                     phase: Phase::Closed,
                     cursor: Cursor::default(),
+                    pace: Pace::default(),
                     retry_at: Mono(0),
                     trouble: None,
                 },

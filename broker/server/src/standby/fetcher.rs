@@ -14,7 +14,7 @@ use klamm_partition::{MirrorAppend, PendingProduce, Shard};
 use klamm_protocol::{ErrorCode, FetchRequest, FetchResponse, fetch_response::PartitionData};
 use klamm_settings::keys;
 use klamm_standby::{Answer, CopyRules, FetchSession, Step, Wanted};
-use klamm_types::{BrokerId, LeaderEpoch, Mono, Offset, PartitionIndex, TopicId, TopicIdPartition};
+use klamm_types::{BrokerId, LeaderEpoch, Mono, Offset, PartitionIndex, TopicId, TopicIdPartition, Wall};
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 /// The first version with topic ids (KIP-516).
@@ -24,7 +24,6 @@ const WAIT: Duration = Duration::from_millis(500);
 /// One response in each round trip of 100 ms makes 160 MiB/s. A link that is too slow for it gets smaller ones.
 const RESPONSE_BYTES_MAX: i32 = 16 << 20;
 const RESPONSE_BYTES_MIN: i32 = 64 << 10;
-const PARTITION_BYTES: i32 = 8 << 20;
 
 /// A partition that needs longer leaves the fetcher at its next append, so that it does not hold up the others.
 const COMMIT_WAIT_MAX: Duration = Duration::from_secs(1);
@@ -32,6 +31,17 @@ const PAUSE: Duration = Duration::from_millis(100);
 
 /// The copy and its leader epoch, by the partition of the source.
 type Asked = BTreeMap<TopicIdPartition, (TopicIdPartition, LeaderEpoch)>;
+
+/// The facts of a whole response.
+#[derive(Clone, Copy)]
+struct Reception {
+    /// The source made it at this time or later.
+    made: Mono,
+    omits_unchanged: bool,
+    /// Its size is no reason for a partition to have no records.
+    had_room: bool,
+    was_slow: bool,
+}
 
 struct Fetcher {
     broker: Arc<Broker>,
@@ -98,7 +108,7 @@ impl Fetcher {
             if let Some(offset) = partition.cursor.fetch_offset(copies.limit(*id)) {
                 let theirs = TopicIdPartition { topic: partition.topic.mirror.source_topic, ..*id };
                 asked.insert(theirs, (*id, partition.epoch));
-                wanted.insert(theirs, (offset, epoch));
+                wanted.insert(theirs, (offset, epoch, partition.pace.bytes()));
             }
         }
 
@@ -134,7 +144,7 @@ impl Fetcher {
             max_wait_ms: WAIT.as_millis() as i32,
             min_bytes: 1,
             max_bytes: self.response_bytes.min(i32::try_from(rate).unwrap_or(i32::MAX)),
-            ..self.session.request(wanted, PARTITION_BYTES)
+            ..self.session.request(wanted)
         };
         let sent = node.now();
         let response = client.ask_broker_with_max_version(self.leader, &request, VERSION, WAIT).await?;
@@ -159,7 +169,13 @@ impl Fetcher {
         let has_waited = omits_unchanged && response.responses.is_empty();
         let made = if has_waited { sent.plus(WAIT.min(took)) } else { sent };
 
-        let appends = self.receive(asked, response, made, omits_unchanged);
+        let partitions = response.responses.iter().flat_map(|topic| &topic.partitions);
+        let bytes: usize = partitions.filter_map(|data| Some(data.records.as_ref()?.bytes()?.len())).sum();
+        self.broker.standby.copies.lock().throttle.record(node.now(), bytes as u64);
+
+        let had_room = bytes <= request.max_bytes as usize / 2;
+        let reception = Reception { made, omits_unchanged, had_room, was_slow: took >= WAIT };
+        let appends = self.receive(asked, response, reception);
         let commits = self.append(appends).await;
         let _ = node.world.deadline(node.now().plus(COMMIT_WAIT_MAX), join_all(commits)).await;
         if !throttled.is_zero() {
@@ -172,8 +188,7 @@ impl Fetcher {
         &mut self,
         asked: &Asked,
         response: FetchResponse,
-        made: Mono,
-        omits_unchanged: bool,
+        Reception { made, omits_unchanged, had_room, was_slow }: Reception,
     ) -> Vec<(TopicIdPartition, MirrorAppend)> {
         let mut answers = BTreeMap::new();
         for topic in response.responses {
@@ -187,10 +202,9 @@ impl Fetcher {
         let wall = self.broker.node.world.clock.majority_time();
         let copies: &mut Copies = &mut self.broker.standby.copies.lock();
         let mut appends = Vec::new();
-        let mut bytes = 0;
 
         for (theirs, &(id, epoch)) in asked {
-            let limit = copies.limit(id);
+            let (limit, released_start) = (copies.limit(id), copies.released_start(id));
             let Some(partition) = copies.get(id, epoch) else { continue };
             let answer = match answers.remove(theirs).map(|data| answer_of(data, made)) {
                 Some(Ok(answer)) => answer,
@@ -212,18 +226,31 @@ impl Fetcher {
                     }
                 },
             };
-            bytes += answer.records.len() as u64;
+
+            let is_behind = partition.cursor.fetch_offset(limit).is_some_and(|at| at < answer.high_watermark);
+            if !answer.records.is_empty() || !is_behind {
+                partition.pace.served(!answer.records.is_empty());
+            } else if had_room {
+                partition.pace.withheld(was_slow, now);
+            }
 
             let topic = &partition.topic;
             let stored_age =
                 Duration::from_millis(u64::try_from(wall.0 - topic.mirror.synced.0).unwrap_or(0));
-            let rules = CopyRules { epoch, tombstones_stay: topic.tombstones_stay, stored_age, limit };
+            let rules = CopyRules {
+                epoch,
+                tombstones_stay: topic.tombstones_stay,
+                stored_age,
+                limit,
+                released_start,
+            };
             let end = partition.cursor.end();
 
             match partition.cursor.receive(&answer, rules, now) {
                 Step::Nothing => partition.trouble = None,
-                Step::Append { records, log_start } => {
-                    appends.push((id, MirrorAppend { epoch, end, records, log_start }))
+                Step::Append { records, log_start, source_start } => {
+                    let expiry = source_start.zip(topic.retention_ms.map(|millis| Wall(wall.0 - millis)));
+                    appends.push((id, MirrorAppend { epoch, end, records, log_start, expiry }));
                 }
                 Step::CheckBounds => {
                     partition.fail(Phase::NeedsBounds, "the source ends before the copy".to_owned(), now)
@@ -232,8 +259,6 @@ impl Fetcher {
                 Step::Stop(stop) => partition.phase = Phase::Stopped(stop),
             }
         }
-
-        copies.throttle.record(now, bytes);
         appends
     }
 

@@ -2,13 +2,15 @@
 //!
 //! Each broker copies the partitions that it leads (`copier`, `fetcher`), reports them to the active controller
 //! (`poll`), and commits the offsets that it gets in return (`groups`). The active controller reads the source
-//! (`survey`), and decides (`supervise`).
+//! (`survey`, `sample`, `source_groups`), and decides (`supervise`).
 
 mod copier;
 mod fetcher;
 mod groups;
 mod poll;
+mod sample;
 mod source;
+mod source_groups;
 mod supervise;
 mod survey;
 

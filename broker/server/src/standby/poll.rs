@@ -9,9 +9,9 @@ use klamm_metadata::{
 };
 use klamm_partition::MirrorLog;
 use klamm_private::StandbyPoll;
-use klamm_standby::{Orders, PartitionReport, Report};
+use klamm_standby::{OpenTransactions, Orders, PartitionReport, Report};
 use klamm_types::{Mono, TopicId};
-use std::{sync::Arc, time::Duration};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 const TIMEOUT: Duration = Duration::from_secs(5);
 const INTERVAL: Duration = Duration::from_millis(500);
@@ -78,9 +78,10 @@ pub(super) async fn run(broker: Arc<Broker>) {
             }
             *broker.standby.summary.lock() = Some((asked, orders.status));
 
-            let limits =
-                orders.limits.into_iter().filter_map(|(id, ends)| Some((TopicId(id.parse().ok()?), ends)));
-            broker.standby.copies.lock().limits = limits.collect();
+            {
+                let mut copies = broker.standby.copies.lock();
+                (copies.limits, copies.starts) = (by_topic(orders.limits), by_topic(orders.starts));
+            }
             if let Some(release) = orders.release {
                 report.release = release.id;
                 report.groups = groups.commit(&broker, release.groups).await;
@@ -98,6 +99,10 @@ pub(super) async fn run(broker: Arc<Broker>) {
     }
 }
 
+fn by_topic(offsets: BTreeMap<String, Vec<i64>>) -> BTreeMap<TopicId, Vec<i64>> {
+    offsets.into_iter().filter_map(|(id, all)| Some((TopicId(id.parse().ok()?), all))).collect()
+}
+
 async fn add_partitions(broker: &Broker, report: &mut Report) {
     report.broker = broker.node.id.0;
     report.is_standby = Role::is_standby(&broker.metadata.image());
@@ -107,23 +112,30 @@ async fn add_partitions(broker: &Broker, report: &mut Report) {
     let age = |time: Mono| now.since(time).as_millis() as u64;
     let mut copies = broker.standby.copies.lock();
 
-    for MirrorLog { id, epoch, committed, stable, open_transactions, is_final } in logs {
+    for MirrorLog { id, epoch, committed, stable, end, open_transactions, is_final } in logs {
+        let open = open_transactions.iter().map(|one| (one.producer.0, one.first.0));
         let mut one = PartitionReport {
             epoch: epoch.0,
             end: committed.0,
             stable: stable.0,
-            open_transactions: open_transactions as u64,
+            open_transactions: open_transactions.len() as u64,
+            transactions: (stable < committed)
+                .then(|| OpenTransactions { log_end: end.0, open: open.collect() }),
             is_final,
             source_end: -1,
             ..PartitionReport::default()
         };
         if let Some(copy) = copies.get(id, epoch) {
             let lasting = copy.trouble.as_ref().filter(|(since, _)| now.since(*since) > TROUBLE_COUNTS_AFTER);
-            one.trouble = lasting.map(|(_, cause)| cause.clone());
+            let stall = || format!("the source sends no records from offset {} on", copy.cursor.end());
+            one.trouble =
+                lasting.map(|(_, cause)| cause.clone()).or_else(|| copy.pace.is_stalled(now).then(stall));
             one.source_end = copy.cursor.source_end().map_or(-1, |end| end.0);
             one.synced_age = copy.cursor.synced().map(age);
             one.checked_age = copy.cursor.checked().map(age);
             one.gap = copy.cursor.gap().map(|(first, last)| (first.0, last.0));
+            one.missed = copy.cursor.missed().iter().map(|range| (range.start.0, range.end.0)).collect();
+            one.kept_from = copy.cursor.kept_from().map(|start| start.0);
             if let Phase::Stopped(stop) = copy.phase {
                 one.stop = Some(stop.text());
             }

@@ -102,8 +102,7 @@ async fn round(broker: &Arc<Broker>, survey: &mut Survey) -> Result<(), SourceEr
     while copy_topics(broker, Arc::clone(&listing)).await == Ok(true) {}
 
     let groups = supervisor(broker).known_groups();
-    let sample =
-        super::survey::sample(broker, &client, &metadata, &listing, began, is_strict, groups).await?;
+    let sample = super::sample::read(broker, &client, &metadata, &listing, began, is_strict, groups).await?;
     supervisor(broker).take_sample(&broker.metadata.image(), &listing, sample);
 
     if let Some(principals) = survey.missing_principals(broker, &client).await {

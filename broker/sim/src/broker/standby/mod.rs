@@ -1,7 +1,7 @@
 //! The scenarios `standby` and `diverged`: one cluster copies another (docs/internals/standby.md).
 //!
 //! In `standby` both clusters and the links between them have faults, and the copy is promoted. [`logs`] checks that it
-//! was a prefix of its source throughout, and [`pipeline`] that its group offsets skip no input.
+//! was a prefix of its source throughout, and [`pipeline`] that its group offsets and log starts skip no input.
 
 mod diverged;
 mod logs;
@@ -92,8 +92,13 @@ impl Site {
         status
             .rpo_millis
             .and(status.offsets_age_millis)
-            .filter(|_| status.topics.len() == TOPICS.len())
+            .filter(|_| status.topics.len() == TOPICS.len() + 1)
             .map(drop)
+    }
+
+    async fn leader_of(&self, topic: &str) -> Option<String> {
+        let mut client = Client::connect_to_any(self.workload.world(), &self.cluster.names()).await.ok()?;
+        client.leader_host(topic, 0).await.ok()
     }
 
     async fn new_producer_id(&self) -> Option<i64> {
@@ -119,7 +124,7 @@ impl Site {
     }
 }
 
-/// The topics with their numbers of partitions.
+/// The topics with their numbers of partitions, except for the one that the pipeline purges.
 const TOPICS: [(&str, i32); 3] =
     [(TOPIC, 1), (pipeline::OUTPUT, 1), (transactions::TOPIC, transactions::PARTITIONS)];
 
@@ -145,10 +150,12 @@ pub(super) async fn play(simulation: Simulation) -> Result<(), Violation> {
 
     let cluster = Cluster::start(&simulation, layout);
     let workload = Workload::start(&simulation, &cluster.hosts(), config(&layout)).await?;
-    create_topic(workload.world(), &cluster.names(), pipeline::OUTPUT, config(&uncompacted)).await?;
+    for topic in [pipeline::REPARTITION, pipeline::OUTPUT] {
+        create_topic(workload.world(), &cluster.names(), topic, config(&uncompacted)).await?;
+    }
     let writers = Writers::start(&workload, &uncompacted).await?;
     let source = Site { simulation: simulation.clone(), cluster, workload };
-    pipeline::start(&source);
+    let pipeline = pipeline::Pipeline::start(&source);
 
     let standby = Site::start_standby(&simulation, layout);
     if simulation.random().once_in(2) {
@@ -166,7 +173,8 @@ pub(super) async fn play(simulation: Simulation) -> Result<(), Violation> {
     simulation.heal();
 
     source.workload.shared().stop();
-    source.eventually("the writers do not end", || async { writers.have_ended().then_some(()) }).await?;
+    let have_ended = || async { (writers.have_ended() && pipeline.has_ended()).then_some(()) };
+    source.eventually("the writers do not end", have_ended).await?;
     let action = if is_planned { StandbyAction::Promote } else { StandbyAction::Failover };
     standby.eventually("the promotion has not ended", || standby.promote(action)).await?;
     simulation.trace().count_reached(&format!("standby: {}", action.name()));
@@ -195,14 +203,21 @@ async fn disturb(source: &Site, standby: &Site, is_planned: bool) {
         let first = simulation.random().within(0..hosts.len() as u64) as usize;
         let victims = if simulation.random().once_in(3) { &hosts[..] } else { &hosts[first..=first] };
 
+        let mut cut = Vec::from_iter(links(source, victims));
+        let hits_output = simulation.random().once_in(2);
+        if hits_output && let Some(leader) = source.leader_of(pipeline::OUTPUT).await {
+            // The output falls behind, while the copies of other brokers' partitions go on.
+            cut = links(source, &hosts).filter(|(_, theirs)| theirs.name() == leader).collect();
+        }
+
         simulation.trace().count_injected("LinkToSource");
-        links(source, victims).for_each(|(ours, theirs)| simulation.cut(&theirs, &ours));
+        cut.iter().for_each(|(ours, theirs)| simulation.cut(theirs, ours));
         pause(simulation, 1_000..8_000).await;
         if remaining == 0 && !is_planned {
             simulation.note("failover");
             standby.promote(StandbyAction::Failover).await;
         }
-        links(source, victims).for_each(|(ours, theirs)| simulation.heal_link(&theirs, &ours));
+        cut.iter().for_each(|(ours, theirs)| simulation.heal_link(theirs, ours));
     }
 }
 
