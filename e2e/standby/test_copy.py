@@ -134,6 +134,27 @@ def test_an_open_transaction_holds_back_no_offsets(source, tmp_path):
     assert refused.returncode == 1 and "output-0 has an open transaction" in refused.stderr
 
 
+def test_a_copy_has_the_data_of_a_hosted_source_and_the_durability_of_its_own_cluster(tmp_path):
+    hosted = {"unclean.leader.election.enable": "true", "log.retention.hours": 720}
+    source = Cluster(tmp_path / "source", settings=hosted).start()
+    offsets = "__amazon_msk_connect_offsets_orders_1"
+    for topic in ("__amazon_msk_canary", offsets, "orders"):
+        source.create_topic(topic)
+        source.produce(topic, [b"x"])
+
+    standby = standby_of(source, tmp_path / "standby", 3, {"default.replication.factor": 3})
+    for topic in (offsets, "orders"):
+        wait_until_equal(source, standby, topic)
+    source.create_topic("later")  # all three brokers have registered by now
+    wait_until_equal(source, standby, "later")
+
+    topics = standby.admin().list_topics().topics
+    assert "__amazon_msk_canary" not in topics
+    assert len(topics["later"].partitions[0].replicas) == 3
+    assert setting(standby, "orders", "retention.ms") == str(720 * 3_600_000)
+    assert setting(standby, "orders", "unclean.leader.election.enable") == "false"
+
+
 def test_connector_offsets_are_excluded_only_with_their_tenant(source, tmp_path):
     copied = ["_shop.klamm-worker-offsets", "_klamm-connect-offsets", "shop.orders"]
     excluded = ["_scratch", "_test.klamm-worker-offsets", "test.orders"]

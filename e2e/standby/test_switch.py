@@ -91,6 +91,29 @@ def test_a_failover_aborts_open_transactions(source, tmp_path):
     assert problems(standby) == ""
 
 
+def test_a_failover_away_from_a_living_primary_needs_force(source, tmp_path):
+    source.create_topic("orders")
+    standby = standby_of(source, tmp_path / "standby")
+    wait_until_equal(source, standby, "orders")
+
+    for topics in ([], ["orders"]):
+        refused = klamm("standby", "failover", *topics, "--execute", "-b", standby.bootstrap, check=False)
+        assert refused.returncode == 1 and "the source is alive" in refused.stderr
+    assert refusal(standby, "orders") == KafkaError.POLICY_VIOLATION
+    assert command(standby, "failover", "--execute", "--force")["role"] == "promoted"
+
+
+def test_a_switchover_can_be_abandoned_only_before_the_promotion(tmp_path):
+    west, east = pair(tmp_path)
+    command(west, "demote")
+    assert command(west, "failover", "--execute")["role"] == "promoted"
+
+    command(west, "demote")
+    command(east, "promote")
+    refused = klamm("standby", "failover", "--execute", "-b", west.bootstrap, check=False)
+    assert refused.returncode == 1 and "the source is alive" in refused.stderr
+
+
 def test_two_clusters_switch_over_and_back_twice(tmp_path):
     west, east = pair(tmp_path, 3, registry=True)
     ids = {}
@@ -125,7 +148,7 @@ def test_a_former_primary_keeps_the_records_that_only_it_has(tmp_path):
         west.produce(topic, [{"value": b"common", "partition": 0}])
         wait_until_equal(west, east, topic)
 
-    command(east, "failover", "--execute")
+    command(east, "failover", "--execute", "--force")
     west.produce("orders", [{"value": b"only in the west", "partition": 0}] * 2)
     for topic in ("orders", "quiet"):
         east.produce(topic, [{"value": b"only in the east", "partition": 0}])
@@ -164,7 +187,7 @@ def test_a_demotion_waits_for_the_workers_and_a_sink_in_both_clusters_is_a_probl
     assert refused.returncode == 1 and "still run in the groups connect-out, workers" in refused.stderr
     assert command(west, "status")["role"] == "primary"
 
-    command(east, "failover", "--execute")
+    command(east, "failover", "--execute", "--force")
     assert command(west, "demote", "--force")["role"] == "standby"
     east.produce("orders", [{"value": b"second", "partition": 0}])
     commit(east, "connect-out", "orders", 1)
@@ -180,7 +203,7 @@ def test_the_registry_skips_the_ids_that_a_failover_has_lost(tmp_path):
     east = standby_of(west, tmp_path / "east", registry=True)
     eventually("it is copied", lambda: http("GET", f"{east.registry}/schemas/ids/{first}")[0] == 200)
 
-    command(east, "failover", "--execute")
+    command(east, "failover", "--execute", "--force")
     assert register(east, "new") > register(west, "lost") + 1000
 
 

@@ -48,6 +48,9 @@ enum Action {
         /// Carry out the failover
         #[arg(long)]
         execute: bool,
+        /// Fail over although the source is alive; both clusters then take records
+        #[arg(long)]
+        force: bool,
     },
     /// Refuse producers, and follow the other cluster once it is promoted. Stop the Connect workers first
     Demote {
@@ -80,11 +83,11 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<()> {
     let format = arguments.output;
     match arguments.action {
         Action::Status { connection } => print_status(&describe(&connection.cluster()?).await?, format),
-        Action::Promote { promotion } => promote(&promotion, StandbyAction::Promote, format).await,
-        Action::Failover { promotion, execute: true } => {
-            promote(&promotion, StandbyAction::Failover, format).await
+        Action::Promote { promotion } => promote(&promotion, StandbyAction::Promote, false, format).await,
+        Action::Failover { promotion, execute: true, force } => {
+            promote(&promotion, StandbyAction::Failover, force, format).await
         }
-        Action::Failover { promotion, execute: false } => preview_failover(&promotion, format).await,
+        Action::Failover { promotion, execute: false, .. } => preview_failover(&promotion, format).await,
         Action::Demote { force, connection } => demote(&connection.cluster()?, force, format).await,
     }
 }
@@ -147,9 +150,15 @@ impl Promotion {
     }
 }
 
-async fn promote(promotion: &Promotion, action: StandbyAction, format: Format) -> anyhow::Result<()> {
+async fn promote(
+    promotion: &Promotion,
+    action: StandbyAction,
+    is_forced: bool,
+    format: Format,
+) -> anyhow::Result<()> {
     let cluster = promotion.connection.cluster()?;
-    let topics: Vec<_> = promotion.topics.iter().map(|name| Str::from(name.as_str())).collect();
+    let mut topics: Vec<_> = promotion.topics.iter().map(|name| Str::from(name.as_str())).collect();
+    topics.extend(is_forced.then(|| Str::from(klamm_standby::FORCED)));
     let deadline = Instant::now().checked_add(promotion.wait).context("--wait is too long")?;
 
     if action == StandbyAction::Promote {

@@ -20,6 +20,9 @@ use klamm_protocol::ErrorCode;
 use klamm_types::{Mono, Now, Str, TopicId, Wall};
 use std::{collections::BTreeSet, time::Duration};
 
+/// Among the topics of a failover, this consents to a source that is alive. No topic can have this name.
+pub const FORCED: &str = "(forced)";
+
 /// An older sample says nothing about the source now.
 const SAMPLE_LASTS: Duration = Duration::from_secs(5);
 

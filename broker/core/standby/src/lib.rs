@@ -18,7 +18,7 @@ mod status;
 mod supervisor;
 mod topics;
 
-pub use commands::Change;
+pub use commands::{Change, FORCED};
 pub use cursor::{Answer, CopyRules, Cursor, Step};
 pub use messages::{
     GroupOffsets, GroupOutcome, OpenTransactions, Orders, PartitionReport, Position, Release, Report,

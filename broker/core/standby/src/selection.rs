@@ -6,7 +6,10 @@ use klamm_settings::{Key, Settings, elements, keys};
 use klamm_types::Str;
 
 /// The brokers of Apache Kafka and Amazon MSK write to these, so no promotion would see them stand still.
-const OF_BROKERS: [&str; 2] = ["__remote_log_metadata", "__amazon_msk_"];
+const OF_BROKERS: [&str; 2] = ["__remote_log_metadata", "__amazon_msk_canary"];
+
+/// Each connector of MSK Connect has such a topic.
+const MSK_CONNECTOR_OFFSETS: &str = "__amazon_msk_connect_offsets_";
 
 /// The workers of `klamm up` keep a copy of their offsets in this topic.
 const LOCAL_CONNECTOR_OFFSETS: &str = "_klamm-connect-offsets";
@@ -50,7 +53,9 @@ impl Selection {
     /// Returns true if the batches of the topic wait behind the barrier.
     #[must_use]
     pub fn holds(&self, topic: &str) -> bool {
-        topic == LOCAL_CONNECTOR_OFFSETS || matches(&self.connector_offsets, topic)
+        topic == LOCAL_CONNECTOR_OFFSETS
+            || topic.starts_with(MSK_CONNECTOR_OFFSETS)
+            || matches(&self.connector_offsets, topic)
     }
 }
 

@@ -17,6 +17,30 @@ use std::sync::Arc;
 /// A larger decision would hold up the elections behind it.
 const RECORDS_PER_DECISION: usize = 2000;
 
+/// The settings that define which records a topic takes and keeps. The source's other defaults are its way of running
+/// brokers, such as MSK's unclean elections, so a copy has those of this cluster.
+const INHERITED_DEFAULTS: [&str; 15] = [
+    "cleanup.policy",
+    "retention.ms",
+    "retention.bytes",
+    "segment.ms",
+    "delete.retention.ms",
+    "min.compaction.lag.ms",
+    "max.compaction.lag.ms",
+    "min.cleanable.dirty.ratio",
+    "compression.type",
+    "max.message.bytes",
+    "max.decompressed.message.bytes",
+    "klamm.check.records",
+    "message.timestamp.type",
+    TIMESTAMP_LIMITS[0],
+    TIMESTAMP_LIMITS[1],
+];
+
+/// Kafka 3.6 has split `TIMESTAMP_DIFFERENCE` into these two. Until 4.0 it applies where they set no limit.
+const TIMESTAMP_LIMITS: [&str; 2] = ["message.timestamp.before.max.ms", "message.timestamp.after.max.ms"];
+const TIMESTAMP_DIFFERENCE: &str = "message.timestamp.difference.max.ms";
+
 impl Supervisor {
     /// Returns the next records, and true if they are not all.
     pub fn copy_topics(
@@ -100,13 +124,15 @@ impl Draft<'_> {
             return Err(Refused::new(ErrorCode::TopicAuthorizationFailed, text));
         }
 
+        let defaults = TopicDefaults { excess: Excess::Reduce, ..TopicDefaults::of(self.layers) };
         let new = NewTopic {
             name: name.clone(),
             partitions: i32::try_from(theirs.partitions).unwrap_or(i32::MAX),
-            replication_factor: i16::try_from(theirs.replicas.max(1)).unwrap_or(i16::MAX),
+            replication_factor: i16::try_from(theirs.replicas)
+                .unwrap_or(i16::MAX)
+                .max(defaults.replication_factor),
             ..NewTopic::default()
         };
-        let defaults = TopicDefaults { excess: Excess::Reduce, ..TopicDefaults::of(self.layers) };
         let created = create_topic(&self.image, &mut self.load, defaults, &new, id)?;
         self.add(created)?;
 
@@ -159,11 +185,11 @@ fn wanted_settings(theirs: &[SourceSetting], ours: &Values, layers: Layers<'_>) 
     let mut wanted = Values::new();
     let mut skipped = Vec::new();
 
-    for SourceSetting { name, value, is_own } in theirs {
+    for SourceSetting { name, value, is_own } in &with_timestamp_limits(theirs) {
         match TOPIC.iter().find(|definition| *name == definition.name) {
             Some(definition) if is_copied_setting(name) => {
-                let default = layers.topic_value(definition, &Values::new());
-                if *is_own || default.as_ref() != Some(value) {
+                let differs = layers.topic_value(definition, &Values::new()).as_ref() != Some(value);
+                if *is_own || (differs && INHERITED_DEFAULTS.contains(&definition.name)) {
                     wanted.insert(name.clone(), value.clone());
                 }
             }
@@ -175,4 +201,65 @@ fn wanted_settings(theirs: &[SourceSetting], ours: &Values, layers: Layers<'_>) 
         }
     }
     (wanted, skipped)
+}
+
+/// Replaces [`TIMESTAMP_DIFFERENCE`] with the settings that have its effect.
+fn with_timestamp_limits(theirs: &[SourceSetting]) -> Vec<SourceSetting> {
+    let mut settings = theirs.to_vec();
+    let Some(place) = settings.iter().position(|one| one.name == TIMESTAMP_DIFFERENCE) else {
+        return settings;
+    };
+    let difference = settings.remove(place);
+
+    for name in TIMESTAMP_LIMITS {
+        settings.retain(|one| one.name != name || one.value.parse::<i64>() != Ok(i64::MAX));
+        if settings.iter().all(|one| one.name != name) {
+            settings.push(SourceSetting { name: name.into(), ..difference.clone() });
+        }
+    }
+    settings
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Each setting has its name, its value, and whether it is set on the topic.
+    fn wanted(theirs: &[(&str, &str, bool)]) -> Vec<String> {
+        let setting = |&(name, value, is_own): &(&str, &str, bool)| SourceSetting {
+            name: name.into(),
+            value: value.into(),
+            is_own,
+        };
+        let none = Values::new();
+        let layers = Layers { broker: &none, all_brokers: &none, file: &none };
+
+        let (wanted, skipped) = wanted_settings(&Vec::from_iter(theirs.iter().map(setting)), &none, layers);
+        assert!(skipped.is_empty(), "{skipped:?}");
+        wanted.iter().map(|(name, value)| format!("{name}={value}")).collect()
+    }
+
+    #[test]
+    fn only_the_defaults_that_define_data_are_inherited() {
+        assert!(INHERITED_DEFAULTS.iter().all(|name| TOPIC.iter().any(|one| one.name == *name)));
+
+        let unclean = "unclean.leader.election.enable";
+        let defaults = [(unclean, "true", false), ("flush.ms", "5", false), ("retention.ms", "7", false)];
+        assert_eq!(wanted(&defaults), ["retention.ms=7"]);
+        assert_eq!(wanted(&[(unclean, "true", true)]), [format!("{unclean}=true")]);
+    }
+
+    #[test]
+    fn the_timestamp_limit_of_kafka_3_is_translated() {
+        let [before, after] = TIMESTAMP_LIMITS;
+        let unlimited = i64::MAX.to_string();
+        assert_eq!(
+            wanted(&[(TIMESTAMP_DIFFERENCE, unlimited.as_str(), false)]),
+            [format!("{after}={unlimited}")]
+        );
+
+        let both =
+            [(TIMESTAMP_DIFFERENCE, "5", true), (before, unlimited.as_str(), false), (after, "9", false)];
+        assert_eq!(wanted(&both), [format!("{after}=9"), format!("{before}=5")]);
+    }
 }

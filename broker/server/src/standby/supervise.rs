@@ -2,7 +2,7 @@
 
 use super::{
     source::{self, SourceError},
-    survey::Survey,
+    survey::{self, Survey},
 };
 use crate::{group::Groups, state::Broker};
 use klamm_broker_controller::{Controller, Decision, NotController, random_id};
@@ -17,7 +17,7 @@ use klamm_private::{ChangeStandby, Failure, Outcome, StandbyAction};
 use klamm_protocol::{ErrorCode, Refused};
 use klamm_sdk::Cluster;
 use klamm_settings::keys;
-use klamm_standby::{Change, Listing, Orders, Report, Supervisor};
+use klamm_standby::{Change, FORCED, Listing, Orders, Report, Supervisor};
 use klamm_types::{BrokerId, Now, Str, TopicId};
 use parking_lot::MutexGuard;
 use std::{sync::Arc, time::Duration};
@@ -26,6 +26,9 @@ use std::{sync::Arc, time::Duration};
 const SHORT_PAUSE: Duration = Duration::from_secs(1);
 
 const PROMOTION_WAIT: Duration = Duration::from_secs(3);
+
+/// A failover waits this long for a sign of life from the source.
+const PROBE_MAX: Duration = Duration::from_secs(3);
 
 /// Forgets what an earlier leadership of this node has known.
 fn supervisor(broker: &Broker) -> MutexGuard<'_, Supervisor> {
@@ -206,13 +209,35 @@ pub(crate) fn await_promotion(broker: &Broker, topics: &[Str]) -> Outcome<Vec<St
     Ok(if change.records.is_empty() { change.waits_for } else { Vec::new() })
 }
 
+/// Refuses to begin a failover after which both clusters would take records.
+async fn check_source_is_lost(broker: &Broker, topics: &[Str]) -> Result<(), Refused> {
+    if promote(broker, &broker.metadata.image(), topics, false)?.records.is_empty() {
+        return Ok(());
+    }
+
+    let node = &broker.node;
+    let probe = node.world.deadline(node.now().plus(PROBE_MAX), survey::is_primary(broker, topics));
+    if !matches!(probe.await, Ok(Ok(true))) {
+        return Ok(());
+    }
+    Err(Refused::new(
+        ErrorCode::PolicyViolation,
+        "the source is alive, so both clusters would take records. `klamm standby promote` switches over without a \
+         loss; --force fails over anyway",
+    ))
+}
+
 /// Runs on the active controller. Returns what the command still waits for.
 pub(crate) async fn change(
     broker: &Arc<Broker>,
     controller: &Controller,
     request: ChangeStandby,
 ) -> Outcome<Vec<String>> {
-    let ChangeStandby { action, topics } = request;
+    let ChangeStandby { action, mut topics } = request;
+    if action == StandbyAction::Failover && topics.pop_if(|last| *last == FORCED).is_none() {
+        check_source_is_lost(broker, &topics).await?;
+    }
+
     let shared = Arc::clone(broker);
     let names = topics.clone();
 

@@ -6,7 +6,6 @@ use klamm_metadata::decide::standby::{Mirror, Role, Stage};
 use klamm_private::{DescribeOrigin, Lineages};
 use klamm_protocol::ErrorCode;
 use klamm_sdk::{Cluster, ConfigEntry, ConfigSource, Metadata};
-use klamm_settings::keys;
 use klamm_standby::{Listing, SourceSetting, SourceTopic, Standing};
 use klamm_types::{Lineage, Mono, Str};
 use std::{collections::BTreeSet, time::Duration};
@@ -148,6 +147,16 @@ impl Survey {
     }
 }
 
+/// Returns true if the source answers, is no standby itself, and has one of these topics. Without any, all count.
+pub(super) async fn is_primary(broker: &Broker, topics: &[Str]) -> Result<bool, SourceError> {
+    let client = broker.standby.source.client(&broker.node).await?;
+    let metadata = client.metadata(None).await?;
+    check_identity(broker, &metadata)?;
+
+    let has_topic = topics.is_empty() || metadata.topics.iter().any(|topic| topics.contains(&topic.name));
+    Ok(has_topic && !client.call(None, &DescribeOrigin).await?.is_ok_and(|origin| origin.is_standby))
+}
+
 /// Returns the id of the source. An address can come to lead elsewhere, above all to the standby itself.
 fn check_identity(broker: &Broker, metadata: &Metadata) -> Result<Str, SourceError> {
     let found = metadata.cluster_id.as_ref().map(Str::detached).unwrap_or_default();
@@ -177,11 +186,6 @@ async fn check_are_deleted(client: &Cluster, names: &[Str]) -> Result<(), Source
 }
 
 fn setting_of(entry: ConfigEntry) -> Option<SourceSetting> {
-    // Unless somebody has chosen it, the durability follows from the racks of each cluster.
-    if entry.name == keys::KLAMM_DURABILITY.name && entry.source == ConfigSource::Default {
-        return None;
-    }
-
     let is_own = entry.source == ConfigSource::Topic;
     Some(SourceSetting { name: entry.name.detached(), value: entry.value?.detached(), is_own })
 }

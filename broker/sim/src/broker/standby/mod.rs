@@ -84,7 +84,9 @@ impl Site {
 
     /// Returns `None` until the promotion has ended.
     async fn promote(&self, action: StandbyAction) -> Option<()> {
-        self.call(&ChangeStandby { action, topics: vec![] }).await?.is_empty().then_some(())
+        let topics =
+            Vec::from_iter((action == StandbyAction::Failover).then(|| klamm_standby::FORCED.into()));
+        self.call(&ChangeStandby { action, topics }).await?.is_empty().then_some(())
     }
 
     async fn has_caught_up(&self) -> Option<()> {
