@@ -47,6 +47,7 @@ class SecuredKafka(Cluster):
         self.allow("--topic", "Read", "Describe", "DescribeConfigs")
         self.allow("--group", "Describe")
         self.allow("--transactional-id", "Describe")
+        self.run("acls", "add", "--allow-principal", "dr", "--cluster", "--operation=Describe")
 
     def run(self, *words, **options):
         klamm(*words, "-b", self.bootstrap, "--timeout=120", **options)

@@ -119,14 +119,10 @@ def test_hidden_groups_are_a_problem_and_keep_their_copies(tmp_path):
     standby = source.start_standby(tmp_path / "standby")
     wait_for_offsets(standby, "billing", orders=60)
 
-    # The first round has also asked for the users, which this principal may not list.
-    commit(source, "billing", "orders", 61)
-    eventually("no request hangs", lambda: offsets(standby, "billing") == {"orders": 61}, seconds=20)
-
     source.run("acls", "remove", "--allow-principal", "dr", "--group", "*", "--operation=Describe")
     wait_for_problem(standby, "may not describe all groups")
     eventually("the group is named", lambda: "billing is not copied" in str(command(standby, "status")["notes"]))
-    assert offsets(standby, "billing") == {"orders": 61}
+    assert offsets(standby, "billing") == {"orders": 60}
 
     def allow(group):
         source.run("acls", "add", "--allow-principal", "dr", "--group", group, "--operation=Describe")
@@ -137,3 +133,26 @@ def test_hidden_groups_are_a_problem_and_keep_their_copies(tmp_path):
 
     allow("klamm-standby")
     eventually("the problem ends", lambda: problems(standby) == "")
+
+
+def test_hidden_topics_and_acls_are_problems(tmp_path):
+    source = SecuredKafka(tmp_path / "source")
+    fill(source, "orders", "hidden")
+    commit(source, "billing", "orders", 60)
+    reads = ["--operation=Read", "--operation=Describe", "--operation=DescribeConfigs"]
+    source.run("acls", "remove", "--allow-principal", "dr", "--cluster", "--operation=Describe")
+    source.run("acls", "remove", "--allow-principal", "dr", "--topic", "*", *reads)
+    source.run("acls", "add", "--allow-principal", "dr", "--topic", "orders", *reads)
+
+    standby = source.start_standby(tmp_path / "standby")
+    wait_for_offsets(standby, "billing", orders=60)
+
+    # The first round has also asked for the users, which this principal may not list.
+    commit(source, "billing", "orders", 61)
+    eventually("no request hangs", lambda: offsets(standby, "billing") == {"orders": 61}, seconds=20)
+    wait_for_problem(standby, "cannot tell which users and ACLs")
+    wait_for_problem(standby, "may not describe all topics")
+    wait_until_refused(standby, "may not describe all topics")
+
+    source.run("acls", "add", "--allow-principal", "dr", "--topic", "klamm-standby", "--operation=Describe")
+    assert [topic["name"] for topic in command(standby, "promote")["topics"]] == ["orders"]

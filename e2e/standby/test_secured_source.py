@@ -12,7 +12,6 @@ OAUTH = "org.apache.kafka.common.security.oauthbearer"
 
 def test_a_standby_of_kafka_only_reads_and_describes(tmp_path):
     source = SecuredKafka(tmp_path / "source")
-    source.run("acls", "add", "--allow-principal", "dr", "--cluster", "--operation=Describe")  # to list the users
     source.create_topic("orders")
     source.produce("orders", [b"secret"] * 10)
     commit(source, "app", "orders", 4)

@@ -8,7 +8,10 @@
 //! 4. the coordinators have committed these offsets, and the standby may describe all groups,
 //! 5. the copy has deleted the records that the source has.
 
-use crate::{GroupOutcome, Sample, Standing, Supervisor, source::HIDES_GROUPS};
+use crate::{
+    GroupOutcome, Sample, Standing, Supervisor,
+    source::{HIDES_GROUPS, HIDES_TOPICS},
+};
 use klamm_metadata::{
     Image, Record, Topic,
     decide::{
@@ -129,6 +132,9 @@ impl Supervisor {
         let mut obstacles: Vec<_> = topics.iter().filter_map(obstacle).collect();
         obstacles.extend(latest.hides_groups.then(|| format!("{HIDES_GROUPS}: see `klamm standby status`")));
 
+        if is_all && self.listing.as_ref().is_some_and(|listing| listing.hides_topics) {
+            obstacles.push(format!("{HIDES_TOPICS}: see `klamm standby status`"));
+        }
         for (name, theirs) in latest.topics.iter().filter(|_| is_all) {
             match self.standing(image, name, theirs.id) {
                 Standing::Missing => obstacles.push(format!("{name} has no copy yet")),

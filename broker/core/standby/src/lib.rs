@@ -27,5 +27,7 @@ pub use messages::{
 pub use pace::Pace;
 pub use selection::{BadPattern, Selection};
 pub use session::{FetchSession, Wanted};
-pub use source::{Listing, PROBED_GROUP, Sample, SourceSetting, SourceTopic, Standing, TopicSample};
+pub use source::{
+    Listing, PROBED_NAME, Principals, Sample, SourceSetting, SourceTopic, Standing, TopicSample,
+};
 pub use supervisor::Supervisor;

@@ -8,17 +8,31 @@ use klamm_metadata::{
 use klamm_types::{Lineage, Mono, Offset, PartitionIndex, Str, TopicId};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// No such group exists. The permission for it stands for that for all groups, or for consent to copy only some.
-pub const PROBED_GROUP: &str = "klamm-standby";
+/// No such group or topic exists. The permission for it stands for that for all, or for consent to copy only some.
+pub const PROBED_NAME: &str = "klamm-standby";
 
 pub(crate) const HIDES_GROUPS: &str =
     "the standby may not describe all groups of the source, and may lack offsets";
+pub(crate) const HIDES_TOPICS: &str =
+    "the standby may not describe all topics of the source, and may lack some";
+
+/// The comparison of the users and ACLs of both clusters.
+#[derive(Clone, Debug, Default)]
+pub struct Principals {
+    /// Those with ACLs or a password in the source that have neither here.
+    pub missing: Vec<String>,
+    /// The reasons why the source has not shown its ACLs, and its users.
+    pub acls_error: Option<String>,
+    pub users_error: Option<String>,
+}
 
 #[derive(Clone, Debug, Default)]
 pub struct Listing {
     pub cluster: Str,
     /// The source is a standby too, or its promotion has not ended.
     pub is_standby: bool,
+    /// The standby may not describe the topic [`PROBED_NAME`], so the list may lack any topic.
+    pub hides_topics: bool,
     pub topics: BTreeMap<Str, SourceTopic>,
 }
 
@@ -55,7 +69,7 @@ pub struct Sample {
     pub read_groups: BTreeSet<Str>,
     /// The groups whose offsets the standby may not read.
     pub hidden_groups: BTreeSet<Str>,
-    /// The standby may not describe [`PROBED_GROUP`], so the source's list may lack any group.
+    /// The standby may not describe [`PROBED_NAME`], so the source's list may lack any group.
     pub hides_groups: bool,
     /// The producers whose transaction had not begun to commit after the offsets were read, and before the ends.
     pub undecided: BTreeSet<i64>,

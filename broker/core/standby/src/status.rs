@@ -1,6 +1,10 @@
 //! The status of a standby: its RPO, and each problem with its remedy.
 
-use crate::{GroupOutcome, PROBED_GROUP, Standing, Supervisor, barrier::Shortfall, source::HIDES_GROUPS};
+use crate::{
+    GroupOutcome, PROBED_NAME, Standing, Supervisor,
+    barrier::Shortfall,
+    source::{HIDES_GROUPS, HIDES_TOPICS},
+};
 use klamm_evidence::{MirrorState, Standby, StandbyFork, StandbyProblem, StandbyRole, StandbyTopic};
 use klamm_metadata::{
     Image, Resource, Topic,
@@ -90,7 +94,7 @@ impl Supervisor {
         if !role.is_promoted {
             self.add_uncopied_topics(image, &mut status);
             self.add_offsets(image, now, &mut status);
-            status.missing_principals.clone_from(&self.missing_principals);
+            self.add_principals(&mut status);
             for (topic, names) in &self.skipped_settings {
                 status.skipped_settings.extend(names.iter().map(|name| format!("{topic}: {name}")));
             }
@@ -223,6 +227,13 @@ impl Supervisor {
         }
 
         let Some(listing) = &self.listing else { return };
+        if listing.hides_topics {
+            let remedy = format!(
+                "In the source, allow its principal Read, Describe and DescribeConfigs on the topic `*`. To copy only \
+                 the topics that it may describe now, allow Describe on the topic {PROBED_NAME} instead."
+            );
+            status.problems.push(problem(None, None, HIDES_TOPICS.to_owned(), &remedy));
+        }
         for (name, theirs) in &listing.topics {
             if self.standing(image, name, theirs.id) == Standing::NameTaken {
                 let text = format!(
@@ -246,6 +257,23 @@ impl Supervisor {
         }
     }
 
+    fn add_principals(&self, status: &mut Standby) {
+        status.missing_principals.clone_from(&self.principals.missing);
+
+        if let Some(error) = &self.principals.acls_error {
+            let text =
+                format!("the standby cannot tell which users and ACLs of the source it lacks: {error}");
+            let remedy =
+                "In the source, allow its principal Describe on the cluster. It asks again within a minute.";
+            status.problems.push(problem(None, None, text, remedy));
+        } else if let Some(error) = &self.principals.users_error {
+            // Both need the same permission, so no ACL would help.
+            status
+                .notes
+                .push(format!("the source does not show its users, so only its ACLs are compared: {error}"));
+        }
+    }
+
     fn add_offsets(&self, image: &Image, now: Mono, status: &mut Standby) {
         status.offsets_age_millis = self.copied.as_ref().map(|sample| age(now, sample.began));
         let topics = self.copied.iter().flat_map(|sample| sample.topics.values());
@@ -254,7 +282,7 @@ impl Supervisor {
         if self.latest.as_ref().is_some_and(|sample| sample.hides_groups) {
             let remedy = format!(
                 "In the source, allow its principal Describe on the group `*`. To copy only the groups that it may \
-                 describe now, allow that on the group {PROBED_GROUP} instead."
+                 describe now, allow that on the group {PROBED_NAME} instead."
             );
             status.problems.push(problem(None, None, HIDES_GROUPS.to_owned(), &remedy));
         }

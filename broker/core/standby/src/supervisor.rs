@@ -2,8 +2,8 @@
 //! and one sample, so nothing here is needed for safety after its loss.
 
 use crate::{
-    GroupOutcome, Listing, OpenTransactions, Orders, PartitionReport, Report, Sample, Selection, Standing,
-    barrier::Barrier,
+    GroupOutcome, Listing, OpenTransactions, Orders, PartitionReport, Principals, Report, Sample, Selection,
+    Standing, barrier::Barrier,
 };
 use klamm_metadata::{
     Image, Resource, Topic,
@@ -58,7 +58,7 @@ pub struct Supervisor {
     pub(crate) source_error: Option<String>,
     pub(crate) topic_errors: BTreeMap<Str, String>,
     pub(crate) skipped_settings: BTreeMap<Str, Vec<String>>,
-    pub missing_principals: Vec<String>,
+    pub principals: Principals,
     /// The ends beyond which the source of a promoted topic must not grow.
     pub(crate) final_ends: BTreeMap<TopicId, Vec<Offset>>,
     /// The promoted topics whose source has.

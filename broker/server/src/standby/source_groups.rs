@@ -9,7 +9,7 @@ use klamm_protocol::{
     list_groups_response::ListedGroup, offset_fetch_request::OffsetFetchRequestGroup,
 };
 use klamm_sdk::{Cluster, Metadata};
-use klamm_standby::{PROBED_GROUP, Position, Sample};
+use klamm_standby::{PROBED_NAME, Position, Sample};
 use klamm_types::{BrokerId, Str};
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -72,7 +72,7 @@ pub(super) async fn read(
 /// Each broker checks the permission before it looks for the group. FindCoordinator would create the offsets topic.
 async fn denies_groups(client: &Cluster, metadata: &Metadata) -> Result<bool, SourceError> {
     let Some(any) = metadata.brokers.first() else { return Ok(false) };
-    let group = OffsetFetchRequestGroup { group_id: PROBED_GROUP.into(), topics: None, ..Default::default() };
+    let group = OffsetFetchRequestGroup { group_id: PROBED_NAME.into(), topics: None, ..Default::default() };
     let request = OffsetFetchRequest { groups: vec![group], ..Default::default() };
 
     let response =

@@ -108,8 +108,8 @@ async fn round(broker: &Arc<Broker>, survey: &mut Survey) -> Result<(), SourceEr
     let sample = super::sample::read(broker, &client, &metadata, &listing, began, is_strict, groups).await?;
     supervisor(broker).take_sample(&broker.metadata.image(), &listing, sample);
 
-    if let Some(principals) = survey.missing_principals(broker, &client).await {
-        supervisor(broker).missing_principals = principals;
+    if let Some(principals) = survey.compare_principals(broker, &client).await {
+        supervisor(broker).principals = principals;
     }
     Ok(())
 }

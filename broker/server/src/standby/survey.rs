@@ -2,11 +2,12 @@
 
 use super::source::SourceError;
 use crate::state::Broker;
+use klamm_client::ClientError;
 use klamm_metadata::decide::standby::{Mirror, Role, Stage};
 use klamm_private::{DescribeOrigin, Lineages};
 use klamm_protocol::ErrorCode;
 use klamm_sdk::{Cluster, ConfigEntry, ConfigSource, Metadata};
-use klamm_standby::{Listing, SourceSetting, SourceTopic, Standing};
+use klamm_standby::{Listing, PROBED_NAME, Principals, SourceSetting, SourceTopic, Standing};
 use klamm_types::{Lineage, Mono, Str};
 use std::{collections::BTreeSet, time::Duration};
 
@@ -67,7 +68,7 @@ impl Survey {
             }
         }
         drop(image);
-        check_are_deleted(client, &absent).await?;
+        listing.hides_topics = hides_topics(client, absent).await?;
 
         if !reads_all_settings && copied.len() > SETTINGS_PER_ROUND {
             let first = self.next_settings % copied.len();
@@ -115,12 +116,12 @@ impl Survey {
         Ok(())
     }
 
-    /// `None` if it is not due. What the source does not show counts as empty.
-    pub(super) async fn missing_principals(
+    /// `None` if it is not due, or the source cannot answer now.
+    pub(super) async fn compare_principals(
         &mut self,
         broker: &Broker,
         client: &Cluster,
-    ) -> Option<Vec<String>> {
+    ) -> Option<Principals> {
         let now = broker.node.now();
         let is_recent = self.principals_read.is_some_and(|time| now.since(time) < OPTIONAL_INTERVAL);
         if is_recent || !Role::is_standby(&broker.metadata.image()) {
@@ -128,8 +129,8 @@ impl Survey {
         }
         self.principals_read = Some(now);
 
-        let acls = client.acls().await.unwrap_or_default();
-        let users = client.users().await.unwrap_or_default();
+        let (acls, acls_error) = shown(client.acls().await)?;
+        let (users, users_error) = shown(client.users().await)?;
         let mut principals = BTreeSet::from_iter(acls.iter().map(|acl| acl.principal.to_string()));
         principals.extend(users.iter().map(|user| format!("User:{}", user.name)));
 
@@ -143,7 +144,17 @@ impl Survey {
         for ((name, _), _) in image.security().scram_credentials() {
             principals.remove(&format!("User:{name}"));
         }
-        Some(Vec::from_iter(principals))
+        Some(Principals { missing: Vec::from_iter(principals), acls_error, users_error })
+    }
+}
+
+/// Returns a list, or the reason why the source refuses it. `None` if a retry may help.
+fn shown<T>(list: Result<Vec<T>, ClientError>) -> Option<(Vec<T>, Option<String>)> {
+    match list {
+        Ok(list) => Some((list, None)),
+        Err(error) if error.is_retriable() => None,
+        Err(error) if error.code() == Some(ErrorCode::SecurityDisabled) => Some((Vec::new(), None)),
+        Err(error) => Some((Vec::new(), Some(error.to_string()))),
     }
 }
 
@@ -174,15 +185,15 @@ fn check_identity(broker: &Broker, metadata: &Metadata) -> Result<Str, SourceErr
     }
 }
 
-/// A list of all topics also lacks those that the standby may not see. They still get records.
-async fn check_are_deleted(client: &Cluster, names: &[Str]) -> Result<(), SourceError> {
-    if names.is_empty() {
-        return Ok(());
-    }
+/// A list of all topics also lacks those that the standby may not see. Fails if an `absent` one is such a topic,
+/// because it still gets records.
+async fn hides_topics(client: &Cluster, mut absent: Vec<Str>) -> Result<bool, SourceError> {
+    absent.push(PROBED_NAME.into());
+    let mut denied = client.metadata(Some(&absent)).await?.refused;
+    denied.retain(|_, code| *code == ErrorCode::TopicAuthorizationFailed);
 
-    let mut refused = client.metadata(Some(names)).await?.refused.into_iter();
-    let denied = refused.find(|(_, code)| *code == ErrorCode::TopicAuthorizationFailed);
-    denied.map_or(Ok(()), |(name, _)| Err(SourceError::Denied(name)))
+    let hides_any = denied.remove(PROBED_NAME).is_some();
+    denied.into_keys().next().map_or(Ok(hides_any), |name| Err(SourceError::Denied(name)))
 }
 
 fn setting_of(entry: ConfigEntry) -> Option<SourceSetting> {
