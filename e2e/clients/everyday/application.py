@@ -3,11 +3,12 @@
 import os
 import sys
 import time
-from functools import partial
+from concurrent.futures import ThreadPoolExecutor
+from functools import cache, partial
 from threading import Thread
 from typing import Any
 
-from confluent_kafka import Consumer, KafkaException, Producer
+from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
 
 SETTINGS: dict[str, Any] = {"bootstrap.servers": sys.argv[1]}
 
@@ -42,7 +43,28 @@ def consume(topic: str, group: str, member: str) -> None:
             time.sleep(1)
 
 
+@cache
+def start_transactions(name: str) -> tuple[Producer, Any]:
+    producer = Producer(SETTINGS | {"transactional.id": name})
+    producer.init_transactions()
+    return producer, Consumer(SETTINGS | {"group.id": name}).consumer_group_metadata()
+
+
+def commit(topic: str, partition: str, value: str, name: str) -> None:
+    producer, group = start_transactions(name)
+    try:
+        producer.begin_transaction()
+        producer.produce(topic, value, partition=int(partition))
+        producer.send_offsets_to_transaction([TopicPartition(topic, 0, int(value))], group)
+        producer.commit_transaction()
+        report(value, None)
+    except KafkaException as error:
+        report(value, error)
+        producer.abort_transaction()
+
+
 def main() -> None:
+    transactions = ThreadPoolExecutor(1)
     producers = {"librdkafka": Producer(SETTINGS), "librdkafka/acks=1": Producer(SETTINGS | {"acks": 1})}
     for producer in producers.values():
         Thread(target=serve_callbacks, args=[producer], daemon=True).start()
@@ -51,6 +73,9 @@ def main() -> None:
     for command, client, *arguments in map(str.split, sys.stdin):
         if command == "join":
             Thread(target=consume, args=arguments, daemon=True).start()
+            continue
+        if client == "librdkafka/exactly-once":
+            transactions.submit(commit, *arguments)
             continue
 
         topic, partition, value = arguments

@@ -6,6 +6,9 @@ and then follows the lines of its input:
     send CLIENT TOPIC PARTITION VALUE    prints `ack VALUE` or `failed VALUE TEXT`
     join CLIENT TOPIC GROUP MEMBER       starts a consumer, which prints `read MEMBER VALUE` and `error MEMBER TEXT`
 
+A client `LIBRARY/exactly-once` commits each record in a transaction, together with an offset. Its `send` ends with one
+more word, which is its group and its transactional id.
+
 After an error, a consumer goes on a second later. A record that has failed is not sent again.
 """
 
@@ -50,6 +53,7 @@ LIBRARIES = {
 TICK_S = 0.1
 # The ticks between two records of each producer. Those with acks=1 send more, to hit the moment of a leader change.
 PRODUCERS = dict.fromkeys(LIBRARIES, 2) | {"Java/acks=1": 1, "librdkafka/acks=1": 1}
+EXACTLY_ONCE = {"Java/exactly-once": 5, "librdkafka/exactly-once": 5}
 
 T = TypeVar("T")
 
@@ -83,12 +87,17 @@ def install_programs() -> dict[str, list[str]]:
 
 
 class Applications:
-    """The clients of one run. `topics` has the topic of each library."""
+    """The clients of one run. `topics` has the topic of each library and of each exactly-once client.
 
-    def __init__(self, folder: Path, topics: dict[str, str]) -> None:
+    Only the exactly-once clients in `transactional_ids` run.
+    """
+
+    def __init__(self, folder: Path, topics: dict[str, str], transactional_ids: dict[str, str] | None = None) -> None:
         folder.mkdir()
         self.folder = folder
         self.topics = topics
+        self.transactional_ids = transactional_ids or {}
+        self.producers = PRODUCERS | {client: EXACTLY_ONCE[client] for client in self.transactional_ids}
         self.children: dict[str, subprocess.Popen[str]] = {}
         self.ready: set[str] = set()
         self.stop_sending = Event()
@@ -138,7 +147,7 @@ class Applications:
 
     def tell(self, command: str, client: str, arguments: str) -> None:
         library = client.split("/")[0]
-        line = f"{command} {client} {self.topics[library]} {arguments}"
+        line = f"{command} {client} {self.topics.get(client) or self.topics[library]} {arguments}"
         self.note(line)
 
         pipe = self.children[LIBRARIES[library]].stdin
@@ -162,12 +171,12 @@ class Applications:
             if self.stop_sending.wait(tick * TICK_S - time.monotonic()):
                 return
 
-            for client in (client for client, period in PRODUCERS.items() if tick % period == 0):
+            for client in (client for client, period in self.producers.items() if tick % period == 0):
                 partition = tick % len(PARTITIONS)
                 with self.lock:
                     value = len(self.history.records)
                     self.history.records.append(Record(client, partition, time.monotonic()))
-                self.tell("send", client, f"{partition} {value}")
+                self.tell("send", client, f"{partition} {value} {self.transactional_ids.get(client, '')}".strip())
 
     def join(self, role: str, groups: dict[str, str]) -> None:
         """Starts a consumer of each library."""

@@ -21,7 +21,8 @@ BROKERS = (1, 2, 3)
 SHAPES = {"combined": BROKERS, "dedicated": (4, 5, 6), "zoned": BROKERS}
 
 OFFSETS = "__consumer_offsets"
-# Its 50 partitions have each order of the brokers, so the name of a group can choose the coordinator and its successor.
+TRANSACTIONS = "__transaction_state"
+# Their 50 partitions have each order of the brokers, so a name can choose the coordinator and its successor.
 OFFSET_REPLICAS = [list(order) for order in itertools.islice(itertools.cycle(itertools.permutations(BROKERS)), 50)]
 
 # The replicas of each topic and partition.
@@ -85,6 +86,7 @@ class DefaultCluster:
         self.settle()
         config = {"cleanup.policy": "compact", "compression.type": "producer", "segment.bytes": str(100 << 20)}
         self.create_topics([OFFSETS], OFFSET_REPLICAS, config)
+        self.create_topics([TRANSACTIONS], OFFSET_REPLICAS, config | {"min.insync.replicas": "2"})
 
     def kill(self) -> None:
         kill_all(self.nodes.values())

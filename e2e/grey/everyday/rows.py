@@ -8,7 +8,7 @@ from functools import partial
 from harness.faults import limited_cpu, paused
 from harness.links import delayed_packets, lost_packets, silent_ports
 
-from everyday.cluster import OFFSETS, controller_port, rotate
+from everyday.cluster import OFFSETS, TRANSACTIONS, controller_port, rotate
 from everyday.run import Run
 
 DEGRADED_S = 10
@@ -67,7 +67,7 @@ def elect_preferred(run: Run) -> None:
 
 def reassign(run: Run) -> None:
     """Each partition loses its leader's replica, then moves the new leader's, and then gets its third replica back."""
-    before = {key: replicas for key, replicas in run.cluster.placement.items() if key[0] != OFFSETS}
+    before = {key: one for key, one in run.cluster.placement.items() if key[0] not in (OFFSETS, TRANSACTIONS)}
     for step in three_steps(run):
         kept = [(1, 2), (2, 0), (2, 0, 1)][step]
         run.cluster.reassign({key: [replicas[index] for index in kept] for key, replicas in before.items()})

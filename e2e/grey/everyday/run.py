@@ -8,7 +8,7 @@ from threading import Barrier
 from harness import eventually
 from harness.nodes import rack_of
 
-from everyday.applications import LIBRARIES, PRODUCERS, Applications
+from everyday.applications import EXACTLY_ONCE, LIBRARIES, Applications
 from everyday.cluster import BROKERS, DefaultCluster, client_port, name_group, rotate
 from everyday.history import PARTITIONS, History
 from everyday.verdict import Outcome
@@ -20,7 +20,7 @@ class Run:
     """Klamm and Kafka elect different controllers, so victims, leaders and coordinators are chosen by role.
 
     `brokers` and `controllers` end with the active controller. Each broker leads one partition of each topic. The first
-    coordinates the groups that rebalance, and the last those that start during the disturbance.
+    coordinates the transactions and the groups that rebalance, and the last the groups that start later.
     """
 
     def __init__(self, cluster: DefaultCluster, name: str, both_sides: Barrier) -> None:
@@ -33,7 +33,11 @@ class Run:
         self.topics = {library: f"{name}-{library}" for library in LIBRARIES}
         self.groups = {library: name_group(f"{name}-{library}", self.brokers) for library in LIBRARIES}
         self.new_groups = {one: name_group(f"{name}-{one}-new", rotate(self.brokers, -1)) for one in LIBRARIES}
-        self.applications = Applications(cluster.folder / name, self.topics)
+
+        # An open transaction would hold up the consumers, so these clients have their own topics.
+        self.topics |= {client: f"{name}-{client.replace('/', '-')}" for client in EXACTLY_ONCE}
+        ids = {client: name_group(self.topics[client], self.brokers) for client in EXACTLY_ONCE}
+        self.applications = Applications(cluster.folder / name, self.topics, ids)
 
     def warm_up(self) -> None:
         self.cluster.create_topics(self.topics.values(), [rotate(self.brokers, index) for index in PARTITIONS], {})
@@ -92,5 +96,5 @@ class Run:
                 applications.history.assess(client, stored, self.began, closed),
                 stalled=tuple(text for one, text in stalled if one == client),
             )
-            for client in PRODUCERS
+            for client in applications.producers
         }

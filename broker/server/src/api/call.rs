@@ -185,11 +185,20 @@ where
         drop(reservation);
 
         // The handlers of a connection run in turn, so the reason is this one's.
-        match call.connection.hang_up.get() {
-            Some(reason) => Answer::SendAndClose(Vec::new(), (*reason).to_owned()),
-            None => answer::<R>(&call, response),
+        match (call.connection.hang_up.get(), call.connection.last_response.get()) {
+            (Some(reason), _) => Answer::SendAndClose(Vec::new(), (*reason).to_owned()),
+            (None, Some(reason)) => close_after(answer::<R>(&call, response), reason),
+            (None, None) => answer::<R>(&call, response),
         }
     })
+}
+
+fn close_after(answer: Answer, reason: &str) -> Answer {
+    match answer {
+        Answer::Send(chunks) => Answer::SendAndClose(chunks, reason.to_owned()),
+        Answer::Throttled(answer, _) => close_after(*answer, reason),
+        other => other,
+    }
 }
 
 /// Like [`serve`], for requests that need a permission on the cluster.

@@ -29,6 +29,8 @@ pub struct ConnectionState {
     pub is_warned: AtomicBool,
     /// The reason for which the connection is closed in place of its next response.
     pub hang_up: OnceLock<&'static str>,
+    /// The reason for which it is closed after its next response.
+    pub last_response: OnceLock<&'static str>,
 }
 
 impl ConnectionState {

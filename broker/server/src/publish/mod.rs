@@ -72,6 +72,7 @@ impl Publisher {
     async fn apply(&self, image: Arc<Image>, delta: Delta) {
         let broker = &self.broker;
         let shards = &broker.shards;
+        broker.coordinator_caches.apply_metadata(&broker.metadata.image(), &image, &delta);
         let is_registered = self.is_registered(&image);
         let has_new_durability = changes_durability(&broker.metadata.image(), &image);
         let replicas = LocalReplicas { node: &broker.node, image: &image, is_registered, has_new_durability };

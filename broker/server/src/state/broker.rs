@@ -72,6 +72,7 @@ pub struct Broker {
     pub(crate) check_memory: super::CheckMemory,
     pub(crate) client_decisions: Semaphore,
     pub(crate) fetches: FetchContext,
+    pub(crate) coordinator_caches: super::coordinator_caches::CoordinatorCaches,
     pub(crate) linger: super::linger::Linger,
     pub(crate) throttles: Throttles,
     pub(crate) log_moves: super::log_moves::LogMoves,
@@ -140,6 +141,7 @@ impl Broker {
         Self {
             metadata: MetadataView::new(world.clone()),
             session: BrokerSession::default(),
+            coordinator_caches: Default::default(),
             linger: super::linger::Linger::default(),
             channel: ControllerChannel::new(world.clone(), settings, controller.clone(), node.peers.clone()),
             groups: Groups::new(world.clone(), settings, node.metrics.groups.clone()),

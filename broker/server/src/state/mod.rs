@@ -7,6 +7,7 @@ mod check_memory;
 pub mod client_metrics;
 pub(crate) mod client_quotas;
 mod cluster_clock;
+mod coordinator_caches;
 pub mod demotions;
 pub(crate) mod host_info;
 pub(crate) mod linger;

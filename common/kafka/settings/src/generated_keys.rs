@@ -326,6 +326,8 @@ pub const KLAMM_TLS_KEY_FILE: Key<Option<Str>> =
     Key::new("klamm.tls.key.file", None);
 pub const KLAMM_TLS_TRUST_FILE: Key<Option<Str>> =
     Key::new("klamm.tls.trust.file", None);
+pub const KLAMM_TRANSACTION_RECONNECT_ENABLE: Key<bool> =
+    Key::new("klamm.transaction.reconnect.enable", Some("true"));
 pub const KLAMM_TRANSACTION_STATE_MAX_BYTES: Key<u64> =
     Key::new("klamm.transaction.state.max.bytes", Some("268435456"));
 pub const KLAMM_UNFLUSHED_BYTES: Key<u64> =
@@ -812,6 +814,7 @@ pub(crate) fn read_all(settings: &crate::Settings) {
     let _ = settings.read(KLAMM_TLS_CERTIFICATE_FILE);
     let _ = settings.read(KLAMM_TLS_KEY_FILE);
     let _ = settings.read(KLAMM_TLS_TRUST_FILE);
+    let _ = settings.read(KLAMM_TRANSACTION_RECONNECT_ENABLE);
     let _ = settings.read(KLAMM_TRANSACTION_STATE_MAX_BYTES);
     let _ = settings.read(KLAMM_UNFLUSHED_BYTES);
     let _ = settings.read(LEADER_IMBALANCE_CHECK_INTERVAL_SECONDS);

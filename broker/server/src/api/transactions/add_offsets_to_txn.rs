@@ -9,6 +9,7 @@ use crate::{
 use klamm_metadata::decide::CONSUMER_OFFSETS;
 use klamm_protocol::{AddOffsetsToTxnRequest, AddOffsetsToTxnResponse, ErrorCode};
 use klamm_security::acl::Operation;
+use klamm_settings::keys;
 use klamm_transaction::Protocol;
 use klamm_types::Str;
 use std::sync::Arc;
@@ -16,12 +17,23 @@ use std::sync::Arc;
 const PRODUCER_FENCED_FROM: i16 = 2;
 
 pub async fn handle(call: Arc<Call>, request: AddOffsetsToTxnRequest) -> AddOffsetsToTxnResponse {
-    let error = add(&call, request).await.err().unwrap_or(ErrorCode::None);
+    let error = add(&call, &request).await.err().unwrap_or(ErrorCode::None);
+    if error == ErrorCode::None && may_hang(&call, &request) {
+        call.connection.last_response.get_or_init(|| "librdkafka must look up its group coordinator again");
+    }
+
     let error_code = error_in_version(Some(error), call.version >= PRODUCER_FENCED_FROM).code();
     AddOffsetsToTxnResponse { error_code, ..Default::default() }
 }
 
-async fn add(call: &Call, request: AddOffsetsToTxnRequest) -> Result<(), ErrorCode> {
+/// See `state/coordinator_caches.rs`.
+fn may_hang(call: &Call, request: &AddOffsetsToTxnRequest) -> bool {
+    call.connection.is_librdkafka()
+        && call.broker.node.settings.read(keys::KLAMM_TRANSACTION_RECONNECT_ENABLE)
+        && call.broker.coordinator_caches.take_stale(request.producer_id.into(), &request.group_id)
+}
+
+async fn add(call: &Call, request: &AddOffsetsToTxnRequest) -> Result<(), ErrorCode> {
     call.check_transactional_id(Operation::Write, &request.transactional_id)?;
     call.check_group(Operation::Read, &request.group_id)?;
     let broker = &call.broker;
@@ -32,7 +44,7 @@ async fn add(call: &Call, request: AddOffsetsToTxnRequest) -> Result<(), ErrorCo
     let index = Groups::partition_of(&broker.metadata.image(), &request.group_id);
     let partition = (Str::from_static(CONSUMER_OFFSETS), index.ok_or(ErrorCode::CoordinatorNotAvailable)?);
     let writer = Writer {
-        transactional_id: request.transactional_id,
+        transactional_id: request.transactional_id.clone(),
         producer: request.producer_id.into(),
         epoch: request.producer_epoch.into(),
     };

@@ -57,7 +57,12 @@ async fn init_transactional(
         return Err(ErrorCode::TransactionalIdAuthorizationFailed);
     }
     match transaction::change(&call.broker, id, init).await {
-        Ok(Answer::Producer(producer)) => Ok(producer),
+        Ok(Answer::Producer(producer)) => {
+            if request.producer_id < 0 && call.connection.is_librdkafka() {
+                call.broker.coordinator_caches.note_start(producer.id);
+            }
+            Ok(producer)
+        }
         Err(ErrorCode::PolicyViolation) => {
             let limit = "klamm.transaction.state.max.bytes";
             tracing::warn!(transactional_id = %id, limit, "a new transactional id is refused: its coordinator is full");

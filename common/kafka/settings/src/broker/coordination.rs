@@ -131,6 +131,12 @@ pub(super) const GROUPS: &[ConfigDef] = &[
         From(1),
         "Pause before a leader asks a busy transaction coordinator again.",
     ),
+    flag(
+        "klamm.transaction.reconnect.enable",
+        "true",
+        "After a broker has left, closes one connection of each librdkafka producer that sends offsets to a \
+         transaction. Without that, librdkafka 2.10 and later can wait forever for its former group coordinator.",
+    ),
     long(
         "klamm.transaction.state.max.bytes",
         "268435456",
