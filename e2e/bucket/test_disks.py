@@ -35,7 +35,7 @@ def point_bucket(folder, target):
 def test_retention_frees_the_disk_while_the_bucket_is_down(tmp_path):
     cluster = cluster_with(tmp_path / "cluster", point_bucket(tmp_path, "lake")).start()
     for topic, hours in [("young", 0), ("old", -2)]:
-        cluster.create_topic(topic, config=TIERED)
+        cluster.create_topic(topic, config=TIERED | {"klamm.retention.from": "timestamp"})
         cluster.produce(topic, records_at(hours) + records_at(-2))
     eventually("only old records are local", lambda: min(segments(cluster, "young") + segments(cluster, "old")) > 3000)
     wait_for_backup(cluster)
@@ -53,6 +53,18 @@ def test_retention_frees_the_disk_while_the_bucket_is_down(tmp_path):
     eventually("tiering goes on", lambda: segments(cluster, "old") > [9000])
     assert [record.value() for record in cluster.consume("old")] == VALUES
     assert [record.value() for record in cluster.consume("young")] == 2 * VALUES
+
+
+def test_a_backfill_stays_in_the_bucket(tmp_path):
+    cluster = cluster_with(tmp_path / "cluster", tmp_path / "lake").start()
+    for start in ["append", "timestamp"]:
+        cluster.create_topic(start, config=TIERED | {"klamm.retention.from": start})
+        cluster.produce(start, records_at(-2))
+        eventually("records are only in the bucket", lambda start=start: min(segments(cluster, start)) > 0)
+        set_retention(cluster, start, HOUR_MS)
+
+    eventually("Kafka's rule deletes them", lambda: not cluster.consume("timestamp"))
+    assert [record.value() for record in cluster.consume("append")] == VALUES
 
 
 def limit_disk(cluster, mib):

@@ -430,7 +430,7 @@ def test_retention_spares_what_was_just_restored(tmp_path):
 
     restored = cluster_with(tmp_path / "second", tmp_path / "own", tmp_path / "lake").start()
     eventually("the restore ends", lambda: metric(restored.http[0], "klamm_restoring") == 0)
-    restored.create_topic("new")
+    restored.create_topic("new", config={"klamm.retention.from": "timestamp"})
     restored.produce("new", old)
     eventually("retention has run", lambda: not values(restored, "new"))
     assert values(restored, "events") == values(restored, "windows") == VALUES

@@ -103,7 +103,7 @@ def test_topics_and_groups_are_copied(tmp_path, cluster, kind):
 def test_a_copy_keeps_the_records_that_the_brokers_of_its_source_keep(tmp_path):
     source = Cluster(tmp_path / "source", settings={"log.retention.ms": -1}).start()
     checks = {"log.retention.check.interval.ms": 100, "log.initial.task.delay.ms": 0}
-    target = Cluster(tmp_path / "target", settings=checks).start()
+    target = Cluster(tmp_path / "target", settings=checks | {"klamm.retention.from": "timestamp"}).start()
     target.create_topic("old.orders-existing")
     topics = {"orders": {}, "orders-existing": {}, "orders-brief": {"retention.ms": 1000}}
     for topic, config in topics.items():

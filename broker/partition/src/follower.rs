@@ -47,6 +47,8 @@ pub struct FetchedPartition {
     /// The end of the last common epoch, if the logs differ. Then there are no records.
     pub diverging: Option<EpochEnd>,
     pub records: Bytes,
+    /// The encoded times of late appends.
+    pub late_appends: Bytes,
 }
 
 impl Partition {
@@ -101,6 +103,7 @@ impl Partition {
         if self.replica.begins_anew(self.log.earliest(), sent.log_start) {
             self.restart_at(now, sent.log_start);
         }
+        self.log.merge_late_appends(&sent.late_appends);
         if !sent.records.is_empty() && !self.is_full() {
             self.append_records(now, sent.epoch, &sent.records, sent.offset >= sent.high_watermark);
         }

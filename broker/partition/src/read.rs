@@ -9,7 +9,9 @@ use klamm_protocol::{ErrorCode, fetch_response::EpochEndOffset};
 use klamm_records::HEADER_BYTES;
 use klamm_replication::{EpochEnd, Event, ThrottleEffect};
 use klamm_storage::{Limit, RecentBatches};
-use klamm_types::{BrokerEpoch, BrokerId, Chunk, FileSlice, LeaderEpoch, Now, Offset, TopicIdPartition};
+use klamm_types::{
+    BrokerEpoch, BrokerId, Bytes, Chunk, FileSlice, LeaderEpoch, Now, Offset, TopicIdPartition,
+};
 use std::{sync::Arc, time::Duration};
 
 /// The replica id of tools and brokers that read from any replica, up to the end of its log. Apache Kafka answers their
@@ -115,6 +117,8 @@ pub struct ReadResult {
     pub aborted: Option<Vec<AbortedRange>>,
     /// True if the records are for a consumer, and may have batches that it must not get (docs/internals/log.md).
     pub may_have_empty_batches: bool,
+    /// For a follower: the encoded times of late appends, if it may lack them.
+    pub late_appends: Bytes,
     /// The data to load into the page cache before the read can succeed.
     pub uncached: Option<FileSlice>,
     /// Set if the bucket has the records. The caller reads them.
@@ -140,6 +144,7 @@ impl ReadResult {
             at_end: false,
             aborted: Some(Vec::new()),
             may_have_empty_batches: false,
+            late_appends: Bytes::new(),
             uncached: None,
             archived: None,
             consumed: None,
@@ -351,6 +356,7 @@ impl Partition {
         if let FetchClient::Follower(FollowerId { id: follower, epoch: broker_epoch }) = item.client {
             // The follower's log is identical up to the offset, because its last epoch was checked above (KIP-320).
             let (log_start, own_start, end) = (fetch.log_start, self.log.earliest(), fetch.offset);
+            nothing.late_appends = self.log.late_appends_for(end);
             let has = Event::Fetched { follower, broker_epoch, log_start, own_start, end, is_full };
             self.apply_replica_event(now, has);
             self.execute_effects(now);

@@ -140,6 +140,7 @@ impl Node {
             log_start: read.log_start,
             diverging,
             records,
+            late_appends: read.late_appends,
         };
         self.shard.append_fetched(vec![(PARTITION, sent)]);
     }

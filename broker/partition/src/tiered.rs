@@ -59,6 +59,8 @@ impl Partition {
             offloadable: log.offloadable(),
             compaction_reach: log.compaction_reach(),
             belongs_in_backup: self.belongs_in_backup(),
+            late_appends: log.late_appends().clone(),
+            last_write: log.last_write(),
             config: log.config().clone(),
         }
     }

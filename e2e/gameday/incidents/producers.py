@@ -54,8 +54,8 @@ def timestamps_in_nanoseconds(team):
 
 @incident("https://github.com/confluentinc/librdkafka/issues/1238")
 def timestamps_in_seconds(team):
-    """The producer passes seconds as milliseconds. Its records date from 1970, and retention deletes them at once."""
-    app = Application(team)
+    """The producer passes seconds as milliseconds. Its records date from 1970, so Kafka's rule deletes them."""
+    app = Application(team, config={"klamm.retention.from": "timestamp"})
     app.feed.shape = lambda number: {"timestamp": int(time.time())}
     team.begin()
     app.start()

@@ -185,7 +185,7 @@ impl Extent {
         self.index_position..self.index_position.saturating_add(self.index_length.into())
     }
 
-    /// The time from which retention counts.
+    /// The greatest timestamp, or the upload if no record has one.
     #[must_use]
     pub fn newest(&self) -> Wall {
         if self.max_timestamp.0 < 0 { self.uploaded } else { self.max_timestamp }

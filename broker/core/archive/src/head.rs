@@ -220,12 +220,12 @@ impl Head {
 
     /// The log start after `retention.ms` and `retention.bytes`. As in Kafka, records expire only in their order.
     #[must_use]
-    pub fn retained_start(&self, retention_ms: i64, retention_bytes: i64, now: Wall) -> Offset {
+    pub fn retained_start(&self, retention_bytes: i64, has_expired: impl Fn(&Extent) -> bool) -> Offset {
         let mut excess = u64::try_from(retention_bytes).map_or(0, |keep| self.bytes().saturating_sub(keep));
         let expired = self.extents.iter().take_while(|extent| {
             let is_excess = extent.bytes <= excess;
             excess = excess.saturating_sub(extent.bytes);
-            is_excess || extent.is_expired(retention_ms, now)
+            is_excess || has_expired(extent)
         });
         expired.last().map_or(self.start, |last| last.end.max(self.start))
     }

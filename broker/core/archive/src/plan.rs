@@ -1,7 +1,7 @@
 //! The next step of a leader for its partition in the bucket. An idle partition has none.
 
 use crate::{Extent, Head, ObjectName, mutants};
-use klamm_log::{LogConfig, RestoredLog};
+use klamm_log::{LateAppends, LogConfig, RestoredLog};
 use klamm_types::{LeaderEpoch, Mono, Now, Offset, TopicIdPartition, Wall};
 use std::{collections::VecDeque, ops::Range, sync::Arc, time::Duration};
 
@@ -40,10 +40,20 @@ pub struct LogView {
     pub compaction_reach: Offset,
     /// False for a topic that a restore does not need.
     pub belongs_in_backup: bool,
+    pub late_appends: LateAppends,
+    /// No record was appended later.
+    pub last_write: Wall,
     pub config: Arc<LogConfig>,
 }
 
 impl LogView {
+    /// Returns true if `retention.ms` has passed for all records of the extent.
+    fn has_expired(&self, extent: &Extent, retention_ms: i64, now: Wall) -> bool {
+        let start =
+            self.late_appends.retention_start(&self.config, extent.end, extent.newest(), self.last_write);
+        retention_ms >= 0 && now.0.saturating_sub(start.0) > retention_ms
+    }
+
     /// An estimate from the mean size of the local records.
     #[must_use]
     pub fn stable_bytes_from(&self, offset: Offset) -> usize {
@@ -360,7 +370,7 @@ fn follow_start(head: &Head, log: &LogView, limits: &Limits, pinned: Option<Offs
 fn retain(head: &Head, log: &LogView, limits: &Limits, now: Now) -> Option<Action> {
     let config = &log.config;
     let start = if head.is_complete() && config.reads_bucket() && config.cleanup_policy.delete {
-        start_after_retention(head, config, limits, now.wall)
+        start_after_retention(head, log, limits, now.wall)
     } else {
         head.start
     };
@@ -369,9 +379,11 @@ fn retain(head: &Head, log: &LogView, limits: &Limits, now: Now) -> Option<Actio
 
 /// A step costs two puts, so it takes a segment's worth of records, as in Kafka. It comes earlier if all records have
 /// expired, or if a limit is exceeded by an eighth.
-fn start_after_retention(head: &Head, config: &LogConfig, limits: &Limits, now: Wall) -> Offset {
+fn start_after_retention(head: &Head, log: &LogView, limits: &Limits, now: Wall) -> Offset {
+    let config = &log.config;
     let retention_ms = config.retention_ms_at(now);
-    let start = head.retained_start(retention_ms, config.retention_bytes, now);
+    let start =
+        head.retained_start(config.retention_bytes, |extent| log.has_expired(extent, retention_ms, now));
 
     let expired = head.extents.iter().take_while(|extent| extent.end <= start);
     let share = u64::try_from(config.retention_bytes).map_or(u64::MAX, |bytes| bytes / 8);
@@ -379,7 +391,7 @@ fn start_after_retention(head: &Head, config: &LogConfig, limits: &Limits, now: 
 
     let delay_max = (RETENTION_INTERVALS * limits.interval).as_millis() as i64;
     let earlier = Wall(now.0 - (retention_ms / 8).min(config.segment_ms).min(delay_max));
-    let is_late = head.extents.first().is_some_and(|first| first.is_expired(retention_ms, earlier));
+    let is_late = head.extents.first().is_some_and(|first| log.has_expired(first, retention_ms, earlier));
 
     if is_large || is_late || start == head.end { start } else { head.start }
 }

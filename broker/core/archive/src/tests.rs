@@ -123,6 +123,8 @@ fn log(end: i64, config: LogConfig) -> LogView {
         offloadable: Offset(0),
         compaction_reach: Offset(0),
         belongs_in_backup: true,
+        late_appends: Default::default(),
+        last_write: Wall(i64::MAX),
         config: Arc::new(config),
     }
 }
@@ -187,8 +189,8 @@ fn pages_keep_the_head_small_and_retention_exact() {
         head.extents.splice(indexes, [page]);
     }
     assert_eq!(head.extents.len(), 4 + 4);
-    assert_eq!(head.retained_start(100, -1, Wall(125)), Offset(20));
-    assert_eq!(head.retained_start(-1, all[0].bytes as i64 * 17, Wall(0)), Offset(30));
+    assert_eq!(head.retained_start(-1, |one| one.is_expired(100, Wall(125))), Offset(20));
+    assert_eq!(head.retained_start(all[0].bytes as i64 * 17, |_| false), Offset(30));
     let mut dropped = head.drop_before(Offset(65));
     head.unfold_first(&pages[0]);
     dropped.extend(head.drop_before(Offset(65)));

@@ -25,6 +25,8 @@ pub struct LogConfig {
     pub flush_ms: Option<i64>,
     /// `retention.ms`. −1 means no limit.
     pub retention_ms: i64,
+    /// `klamm.retention.from`
+    pub retention_from: RetentionFrom,
     /// `retention.bytes`. −1 means no limit.
     pub retention_bytes: i64,
     /// `max.message.bytes`
@@ -66,6 +68,13 @@ pub enum Mirroring {
     Demoted,
 }
 
+/// The time from which `retention.ms` counts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RetentionFrom {
+    Append,
+    Timestamp,
+}
+
 /// `cleanup.policy`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct CleanupPolicy {
@@ -88,6 +97,7 @@ impl Default for LogConfig {
             flush_messages: None,
             flush_ms: None,
             retention_ms: 7 * DAY_MS,
+            retention_from: RetentionFrom::Timestamp,
             retention_bytes: -1,
             max_message_bytes: 1_048_588,
             message_timestamp_type: TimestampType::CreateTime,
@@ -107,6 +117,12 @@ impl Default for LogConfig {
 }
 
 impl LogConfig {
+    /// Kafka Streams lets the old windows of a compacted changelog expire on purpose.
+    #[must_use]
+    pub fn retains_from_append(&self) -> bool {
+        self.retention_from == RetentionFrom::Append && !self.cleanup_policy.compact
+    }
+
     /// The time at which `flush.ms` flushes a record that is appended now. It is the next multiple of the interval, so
     /// that all logs with the same interval share one round.
     #[must_use]

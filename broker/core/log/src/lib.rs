@@ -13,6 +13,7 @@ mod fetched;
 mod identity;
 mod index;
 mod journal;
+mod late_appends;
 pub mod mutants;
 mod names;
 mod producer;
@@ -32,7 +33,7 @@ pub use compaction::{
     BatchFilter, CompactionBounds, CompactionSegment, DirtyPart, FilteredBatch, KeyOffsets, LastOfProducer,
     RemovalLimit, RemovalTracker, ReplicaProgress, SegmentSizes, TransactionEnds, dirty_part, group_segments,
 };
-pub use config::{CleanupPolicy, LogConfig, Mirroring};
+pub use config::{CleanupPolicy, LogConfig, Mirroring, RetentionFrom};
 pub use epochs::{EpochEnd, EpochEntry, LeaderEpochCache};
 pub use fetched::{BatchOrder, Doubt, choose_continuation, first_doubt, trusted_batches};
 pub use identity::{BadIdentity, MetaProperties, format_partition_metadata, parse_partition_metadata};
@@ -41,6 +42,7 @@ pub use journal::{
     BadJournal, JOURNAL_BLOCK_BYTES, JournalAppend, JournalEntry, JournalFrame, JournalHeader,
     journal_file_name,
 };
+pub use late_appends::{LATE_APPENDS_FILE, LateAppends};
 pub use names::{
     FileKind, deleted_directory_name, file_name, is_deleted_directory, is_temporary_file, parse_file_name,
     parse_partition_directory, partition_directory_name, stray_directory_name,

@@ -9,7 +9,7 @@ pub struct SegmentFacts {
     /// Offset after the segment: the base offset of the next segment, or the log end.
     pub end: Offset,
     pub size_bytes: u64,
-    /// Greatest timestamp of the records, or the time of the last write if no record has one.
+    /// The time from which `retention.ms` counts.
     pub largest_timestamp: Wall,
 }
 

@@ -2,7 +2,7 @@
 
 use crate::mutants;
 use crate::state::Node;
-use klamm_log::{CleanupPolicy, LogConfig, Mirroring, RestoredLog, Tiering};
+use klamm_log::{CleanupPolicy, LogConfig, Mirroring, RestoredLog, RetentionFrom, Tiering};
 use klamm_metadata::{
     Delta, Image, Partition, Resource, ResourceKind, Topic,
     decide::{
@@ -204,6 +204,10 @@ impl LocalReplicas<'_> {
             flush_messages: settings.flush_messages,
             flush_ms: settings.flush_ms,
             retention_ms: settings.retention_ms,
+            retention_from: match settings.retains_from_timestamp {
+                true => RetentionFrom::Timestamp,
+                false => RetentionFrom::Append,
+            },
             retention_bytes: settings.retention_bytes,
             max_message_bytes: bytes(settings.max_message_bytes),
             message_timestamp_type: match settings.timestamp_type {

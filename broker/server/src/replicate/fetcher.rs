@@ -467,5 +467,6 @@ fn fetched_partition(position: FetchPosition, data: PartitionData) -> FetchedPar
         log_start: Offset(data.log_start_offset),
         diverging,
         records: data.records.as_ref().and_then(|records| records.bytes()).cloned().unwrap_or_default(),
+        late_appends: data.late_appends,
     }
 }

@@ -216,7 +216,11 @@ impl<'a> Append<'a> {
         } else if let Some(time) = batch.max_timestamp().filter(|time| *time != header.max_timestamp) {
             patched = patched.with_max_timestamp(time);
         }
-        self.add_to_run(patched, marker)
+
+        let timestamp = patched.header().max_timestamp;
+        let appended = self.add_to_run(patched, marker)?;
+        self.log.note_produced(appended.base_offset, timestamp, self.now.wall);
+        Ok(appended)
     }
 
     fn add_fetched(&mut self, header: &BatchHeader, bytes: &Bytes) -> Result<LogAppendInfo, AppendError> {
@@ -308,6 +312,7 @@ impl<'a> Append<'a> {
         if run.batches.is_empty() || self.failed.is_some() {
             return;
         }
+        self.log.write_late_appends();
         self.log.active().last_write = self.now.wall;
         if let Err(error) = self.log.write_run(self.now.mono, &run) {
             for (id, before) in run.undo.into_iter().rev() {

@@ -42,6 +42,7 @@ impl Log {
             work.files.push(file.map_err(|error| self.handle_error(&error))?);
             self.epochs_unsynced = false;
         }
+        work.files.extend(self.late.unsynced.take());
         for segment in &mut self.segments {
             work.files.extend(segment.take_dirty());
         }

@@ -13,6 +13,7 @@ mod flush;
 mod incomplete;
 mod invariants;
 mod journal;
+mod late_appends;
 mod open;
 mod producers;
 mod read;
@@ -93,6 +94,7 @@ pub struct Log {
     last_epoch_unwritten: bool,
     /// The epochs file was replaced and not synced yet. It must be synced before its name is.
     epochs_unsynced: bool,
+    late: late_appends::LateAppendsFile,
     producers: ProducerState,
     transactions: aborted::Transactions,
     /// Time of each producer's last write since the log was opened.

@@ -119,6 +119,7 @@ impl Log {
             epochs_dirty: false,
             last_epoch_unwritten: false,
             epochs_unsynced: false,
+            late: Default::default(),
             producers: ProducerState::default(),
             transactions: Default::default(),
             last_writes: BTreeMap::new(),
@@ -209,6 +210,9 @@ impl Log {
             }
             if entry.name == INCOMPLETE_FILE {
                 self.health.completeness = Completeness::Incomplete;
+            }
+            if entry.name == klamm_log::LATE_APPENDS_FILE {
+                self.load_late_appends()?;
             }
             self.has_side_files |= entry.name == EPOCHS_FILE;
             let Some((base, kind)) = parse_file_name(&entry.name) else { continue };

@@ -8,9 +8,10 @@ use klamm_types::{Now, Wall};
 /// The time from which the age of a segment counts.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Age {
-    /// Its greatest timestamp.
+    /// The append of its last record or its greatest timestamp, as `klamm.retention.from` says.
     OfRecords,
-    /// At the latest its last write. One timestamp in the future would otherwise keep all later segments on the disk.
+    /// Its greatest timestamp, but at the latest its last write. One timestamp in the future would otherwise keep all
+    /// later segments on the disk.
     OnDisk,
 }
 
@@ -84,13 +85,16 @@ impl Log {
                     .largest(place)
                     .map_err(|error| self.device.handle_error(&self.directory, &error))?;
                 let largest = largest.map_or(segment.last_write, |largest| largest.timestamp);
-                let largest = if age == Age::OnDisk { largest.min(segment.last_write) } else { largest };
+                let largest = match age {
+                    Age::OfRecords => self.retention_start(at, largest),
+                    Age::OnDisk => largest.min(segment.last_write),
+                };
                 by_time = now.0.saturating_sub(largest.0) > config.retention_ms;
                 largest
             } else {
                 Wall(i64::MAX)
             };
-            facts.push(SegmentFacts { end, size_bytes: segment.size, largest_timestamp });
+            facts.push(SegmentFacts { end, size_bytes: self.segments[at].size, largest_timestamp });
         }
         Ok(facts)
     }

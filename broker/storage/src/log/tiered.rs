@@ -7,7 +7,7 @@ use klamm_log::{LeaderEpochCache, LogConfig, ProducerState, segments_to_delete};
 use klamm_types::{Now, Offset, Wall};
 use std::sync::Arc;
 
-/// No record before `end` is newer than `newest`.
+/// `retention.ms` counts from no later time than `newest` for any record before `end`.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Offloaded {
     end: Offset,
@@ -46,6 +46,7 @@ impl Log {
     /// Notes that no record before [`Log::start`] is newer than `newest`. With that the log can tell when they have all
     /// expired, so `retention.ms` goes on to free the disk while the bucket is down.
     pub fn note_newest_offloaded(&mut self, newest: Wall) {
+        let newest = self.late.notes.retention_start(&self.config, self.start, newest, self.last_write());
         self.offloaded = Some(Offloaded { end: self.start, newest });
     }
 

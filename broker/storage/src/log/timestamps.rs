@@ -42,7 +42,7 @@ impl Log {
         self.segments.iter().rev().take(2).filter_map(Segment::loaded_largest).max()
     }
 
-    /// Returns the timestamp from which retention counts for the record at `offset`.
+    /// Returns the time from which retention counts for the record at `offset`.
     ///
     /// Segments are deleted in order, so the earlier ones count too. Retention has loaded their timestamps up to the
     /// segment at which it stops, and the others are not read from the disk for this.
@@ -53,7 +53,8 @@ impl Log {
         let own = self.segments[at].largest(place).map_err(|error| self.handle_error(&error))?;
 
         let earlier = self.segments[..at].iter().filter_map(Segment::loaded_largest).max();
-        Ok(own.map(|own| earlier.map_or(own.timestamp, |earlier| earlier.max(own.timestamp))))
+        let newest = own.map(|own| earlier.map_or(own.timestamp, |earlier| earlier.max(own.timestamp)));
+        Ok(newest.map(|newest| self.retention_start(at, newest)))
     }
 
     /// Estimates when the batch with `offset` and `timestamp` was appended. Producers may send the times of past

@@ -504,3 +504,39 @@ fn appends_continue_after_damage_to_an_old_segment() {
     assert_eq!(append(&mut log, batch(1, 1, 0)).map(|appended| appended.base_offset), Ok(Offset(200)));
     assert!(log.read(Offset(199), Limit::End, 500, true).is_ok());
 }
+
+#[test]
+fn a_backfill_is_retained_from_its_append_and_a_copy_starts_no_clock() {
+    const HOUR: i64 = 3_600_000;
+    let retention_from = klamm_log::RetentionFrom::Append;
+    let config = LogConfig { retention_ms: 10 * HOUR, retention_from, ..LogConfig::default() };
+    let is_kept = |log: &mut Log, ms| {
+        log.set_high_watermark(log.end());
+        log.retain(now(ms)).expect("retains").run();
+        log.start() == Offset(0)
+    };
+
+    let folder = Folder::new();
+    let (_dir, mut leader) = open(&folder, config.clone());
+    leader
+        .append(now(100 * HOUR), LeaderEpoch(0), Origin::Client, &[batch(3, 20, 0)])
+        .remove(0)
+        .expect("appends");
+    let read = leader.read(Offset(0), Limit::End, 1 << 20, true).expect("in range");
+    let records = read_slice(&read.records.expect("some")).expect("reads");
+
+    for has_notes in [true, false] {
+        let folder = Folder::new();
+        let (_dir, mut copy) = open(&folder, config.clone());
+        if has_notes {
+            copy.merge_late_appends(&leader.late_appends_for(Offset(0)));
+        }
+        copy.append_fetched(now(105 * HOUR), LeaderEpoch(0), &records).expect("appends");
+
+        assert_eq!(is_kept(&mut copy, 110 * HOUR), has_notes);
+        assert!(!is_kept(&mut copy, 111 * HOUR));
+    }
+
+    assert!(is_kept(&mut leader, 110 * HOUR));
+    assert!(!is_kept(&mut leader, 110 * HOUR + 1));
+}

@@ -302,6 +302,8 @@ pub const KLAMM_RESTORE_TIME: Key<Option<Str>> =
     Key::new("klamm.restore.time", None);
 pub const KLAMM_RESTORE_URL: Key<Option<Str>> =
     Key::new("klamm.restore.url", None);
+pub const KLAMM_RETENTION_FROM: Key<Str> =
+    Key::new("klamm.retention.from", Some("append"));
 pub const KLAMM_SCRUB_BYTES_PER_SECOND: Key<u64> =
     Key::new("klamm.scrub.bytes.per.second", Some("4194304"));
 pub const KLAMM_SCRUB_INTERVAL_MS: Key<Duration> =
@@ -802,6 +804,7 @@ pub(crate) fn read_all(settings: &crate::Settings) {
     let _ = settings.read(KLAMM_RESTORE_PARTIAL);
     let _ = settings.read(KLAMM_RESTORE_TIME);
     let _ = settings.read(KLAMM_RESTORE_URL);
+    let _ = settings.read(KLAMM_RETENTION_FROM);
     let _ = settings.read(KLAMM_SCRUB_BYTES_PER_SECOND);
     let _ = settings.read(KLAMM_SCRUB_INTERVAL_MS);
     let _ = settings.read(KLAMM_STANDBY_ACCEPT_OPEN);

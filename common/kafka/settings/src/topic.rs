@@ -19,6 +19,7 @@ pub(super) const NEVER: &str = "9223372036854775807";
 pub(super) const ONLY_PRODUCED: &str =
     "it applies to produced records, and never stops compaction or a search by time";
 pub(super) const DURABILITIES: &[&str] = &["auto", "replicated", "fsync"];
+pub(super) const RETENTION_STARTS: &[&str] = &["append", "timestamp"];
 pub(super) const TRANSPORTS: &[&str] = &["direct", "bucket"];
 const BY_TOPIC: &str = "io.confluent.kafka.serializers.subject.TopicNameStrategy";
 
@@ -75,6 +76,8 @@ pub const TOPIC: &[ConfigDef] = &[
         .topic(&[]),
     text(crate::TRANSPORT, "direct", OneOf(TRANSPORTS), "Path of the records to followers in other racks. direct: the network. bucket (preview): the object storage of klamm.replication.bucket.url, which saves cross-zone traffic, and makes acks=all take up to 1.5 s.")
         .topic(&[same(crate::TRANSPORT)]),
+    text("klamm.retention.from", "append", OneOf(RETENTION_STARTS), "Time from which retention.ms counts. append: the append of a record, unless its timestamp is later. timestamp: its timestamp, as in Kafka, which deletes a backfill at once. Compacted topics and local.retention.ms always count from timestamps.")
+        .topic(&[same("klamm.retention.from")]),
     text("klamm.schema.validation", "none", OneOf(&["none", "id", "record"]), "Contract for the values of produced records. id: each names a schema of the subject TOPIC-value. record: each also decodes with that schema. Needs the schema registry (klamm.registry.listener).")
         .topic(&[]),
     list(crate::SKIP_DAMAGED, "", Check(|text| crate::skipped_offsets(text).is_some(), "partition:offset pairs"), "Damaged records that are given up if no replica provides them: partition:offset pairs, each with any offset of a damaged range. Their bytes are kept in a file.")
@@ -120,7 +123,7 @@ pub const TOPIC: &[ConfigDef] = &[
         .topic(&[]),
     flag("remote.storage.enable", "false", "Keeps the records beyond local.retention.ms or local.retention.bytes only in the bucket (klamm.bucket.url).").topic(&[]),
     long("retention.bytes", "-1", Any, "Size of a partition in bytes above which its oldest segments are deleted. -1 is no limit.").topic(&[same("log.retention.bytes")]),
-    long("retention.ms", "604800000", From(-1), "Time after which a segment is deleted, counted from its newest record. -1 is no limit.")
+    long("retention.ms", "604800000", From(-1), "Time after which a segment is deleted, counted from the append of its newest record (klamm.retention.from). -1 is no limit.")
         .topic(&[same("log.retention.ms"), minutes("log.retention.minutes"), hours("log.retention.hours")]),
     int("segment.bytes", "1073741824", From(1_048_576), "Largest size of a segment file in bytes.")
         .topic(&[same("log.segment.bytes")]),

@@ -83,6 +83,8 @@ pub struct TopicSettings {
     pub retention_bytes: i64,
     /// −1 is no limit.
     pub retention_ms: i64,
+    /// `klamm.retention.from` is `timestamp`.
+    pub retains_from_timestamp: bool,
     pub segment_bytes: i32,
     pub segment_index_bytes: i32,
     pub segment_jitter_ms: i64,
@@ -168,6 +170,7 @@ impl TopicSettings {
             min_insync_replicas: reader.number("min.insync.replicas"),
             retention_bytes: reader.number("retention.bytes"),
             retention_ms: reader.number("retention.ms"),
+            retains_from_timestamp: reader.text("klamm.retention.from").trim() == "timestamp",
             segment_bytes: reader.number("segment.bytes"),
             segment_index_bytes: reader.number("segment.index.bytes"),
             segment_jitter_ms: reader.number("segment.jitter.ms"),

@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 
 const RECORDS: u32 = 20_000;
 
-/// The default of `retention.ms` would delete records of this age.
+/// The default of `retention.ms` would delete records of this age, with `klamm.retention.from=timestamp`.
 const AGE: &str = "30 days ago";
 
 /// Two brokers and MirrorMaker start and exchange records within this time, also on a busy machine.
@@ -32,7 +32,8 @@ fn copy(run: &Run, source: Kind, target: Kind, class_path: &str) -> Result<()> {
     let folder = run.folder.join("mirror").join(source.name());
     let often = "log.retention.check.interval.ms=500";
     let source = Broker::start(source, &folder.join("source"), often)?;
-    let target = Broker::start(target, &folder.join("target"), often)?;
+    let target =
+        Broker::start(target, &folder.join("target"), &format!("{often}\nklamm.retention.from=timestamp"))?;
     let (from, to) = (source.bootstrap(), target.bootstrap());
     let topic = "--topic ledger --partitions 3 --config retention.ms=-1 --config flush.ms=1000";
     shell(run, &format!("kafka-topics --bootstrap-server {from} --create {topic}"))?;

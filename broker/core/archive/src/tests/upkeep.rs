@@ -64,3 +64,20 @@ fn retention_takes_large_steps() {
     check(-1, 1500, 0, None);
     check(-1, 1400, 0, Some(120));
 }
+
+#[test]
+fn a_backfill_in_the_bucket_expires_by_its_append() {
+    let head = head(1000, &[(0, 0)]);
+    let retention_from = klamm_log::RetentionFrom::Append;
+    let mut config = LogConfig { retention_ms: HOUR_MS, retention_from, ..LogConfig::default() };
+    config.tiering.is_enabled = true;
+    let mut log = LogView { local_start: head.end, ..log(1000, config) };
+    log.late_appends.record(Offset(505), Wall(0), Wall(100 * HOUR_MS));
+
+    let limits = Limits { has_backup: true, object_bytes: 16 << 20, interval: Duration::from_secs(600) };
+    for (hour, start) in [(101, 500), (102, 1000)] {
+        let now = Now { mono: Mono(0), wall: Wall(hour * HOUR_MS) };
+        let action = Agenda::default().next_action(Some(&head), &log, &limits, now);
+        assert_eq!(action, Some(Action::RaiseLogStart(Offset(start))));
+    }
+}

@@ -294,6 +294,7 @@ fn partition_data(
                 preferred_read_replica: read.preferred.unwrap_or(BrokerId::NONE).0,
                 aborted_transactions,
                 records: Some(Records::from(read.records)),
+                late_appends: read.late_appends,
                 ..blank
             }
         }

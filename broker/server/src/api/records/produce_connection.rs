@@ -123,7 +123,8 @@ impl ProduceConnection {
 /// Kafka Streams lets the old windows of a compacted changelog expire on purpose.
 fn expiry_of(settings: &TopicSettings, now: Wall) -> Option<Expiry> {
     let retention_ms = settings.retention_ms;
-    let has_own_times = settings.timestamp_type == TimestampType::CreateTime;
+    let has_own_times =
+        settings.retains_from_timestamp && settings.timestamp_type == TimestampType::CreateTime;
     let applies = settings.delete && !settings.compact && retention_ms >= 0 && has_own_times;
 
     applies.then(|| Expiry { retention_ms, before: Wall(now.0.saturating_sub(retention_ms)) })

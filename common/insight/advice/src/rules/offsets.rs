@@ -102,7 +102,11 @@ fn describe_limit(topic: &str, cause: ExpiryCause) -> (String, String) {
 
     match cause {
         ExpiryCause::Time(retention) => (
-            format!("the topic keeps records for {} after their timestamps", time(retention)),
+            format!(
+                "the topic keeps records for {} after their append (after their timestamps, with \
+                 klamm.retention.from=timestamp)",
+                time(retention)
+            ),
             alter(&format!("retention.ms={}", more_time(retention))),
         ),
         ExpiryCause::Size => ("the topic is at its retention.bytes".to_owned(), alter("retention.bytes=-1")),

@@ -5,7 +5,7 @@ use crate::{
     message::{Structure, write},
     writer::{Fields as _, Sink},
 };
-use klamm_types::{Str, Uuid};
+use klamm_types::{Bytes, Str, Uuid};
 use std::ops::RangeInclusive;
 
 /// Kafka's `FetchResponse`, versions 4–18.
@@ -172,6 +172,9 @@ pub struct PartitionData {
 
     /// In versions 13–18. Tag 10000.
     pub moved_bytes: i32,
+
+    /// In versions 13–18. Tag 10001.
+    pub late_appends: Bytes,
 }
 
 impl Default for PartitionData {
@@ -189,6 +192,7 @@ impl Default for PartitionData {
             preferred_read_replica: -1,
             records: None,
             moved_bytes: 0,
+            late_appends: Bytes::default(),
         }
     }
 }
@@ -212,6 +216,7 @@ impl Structure for PartitionData {
         let mut current_leader = LeaderIdAndEpoch::default();
         let mut snapshot_id = SnapshotId::default();
         let mut moved_bytes = 0;
+        let mut late_appends = Bytes::default();
         if flexible {
             reader.tagged(|reader, tag| {
                 match tag {
@@ -219,6 +224,7 @@ impl Structure for PartitionData {
                     1 => current_leader = LeaderIdAndEpoch::read(reader, version)?,
                     2 => snapshot_id = SnapshotId::read(reader, version)?,
                     10000 if version >= 13 => moved_bytes = reader.i32()?,
+                    10001 if version >= 13 => late_appends = reader.bytes(true)?,
                     _ => return Ok(false),
                 }
                 Ok(true)
@@ -237,6 +243,7 @@ impl Structure for PartitionData {
             preferred_read_replica,
             records,
             moved_bytes,
+            late_appends,
         })
     }
 
@@ -296,7 +303,8 @@ impl Structure for PartitionData {
                 u32::from(self.diverging_epoch != EpochEndOffset::default())
                     + u32::from(self.current_leader != LeaderIdAndEpoch::default())
                     + u32::from(self.snapshot_id != SnapshotId::default())
-                    + u32::from(version >= 13 && self.moved_bytes != 0),
+                    + u32::from(version >= 13 && self.moved_bytes != 0)
+                    + u32::from(version >= 13 && !self.late_appends.is_empty()),
             );
             if self.diverging_epoch != EpochEndOffset::default() {
                 out.tag(0, |out| self.diverging_epoch.write(out, version))?;
@@ -314,6 +322,10 @@ impl Structure for PartitionData {
                 out.uvarint(10000);
                 out.uvarint(4);
                 out.i32(self.moved_bytes)?;
+            }
+            if version >= 13 && !self.late_appends.is_empty() {
+                out.tag(10001, |out| out.bytes(&self.late_appends, true))?;
+                out.bytes(&self.late_appends, true)?;
             }
         }
         Ok(())

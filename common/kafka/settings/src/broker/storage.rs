@@ -6,7 +6,7 @@ use super::super::{
     definition::{double, flag, int, list, long, text, unset},
     topic::{
         COMPRESSIONS, DELETED_AT_ONCE, DURABILITIES, FLUSHES, NEVER, NOT_PREALLOCATED, ONE_LZ4_LEVEL,
-        ONLY_PRODUCED, TOMBSTONES_WAIT,
+        ONLY_PRODUCED, RETENTION_STARTS, TOMBSTONES_WAIT,
     },
 };
 
@@ -59,6 +59,8 @@ pub(super) const STORAGE: &[ConfigDef] = &[
         "Interval at which a leader looks for open transactions. It asks the coordinators about those that were open \
          the last time too, and aborts the ones that no coordinator knows.",
     ),
+    text("klamm.retention.from", "append", OneOf(RETENTION_STARTS), "Default of the topic setting klamm.retention.from.")
+        .cluster_wide(),
     long("klamm.scrub.bytes.per.second", "4194304", From(0), "Rate at which the scrubber reads the segments of this broker to find damage. 0 switches it off.").cluster_wide(),
     long("klamm.scrub.interval.ms", "86400000", From(100), "Shortest time between the starts of two rounds of the scrubber over all segments.").cluster_wide(),
     int(
