@@ -5,6 +5,7 @@ use super::{
     watch::{Interest, PartitionEvent},
 };
 use crate::mutants;
+use klamm_group::RecordAge;
 use klamm_protocol::{ErrorCode, fetch_response::EpochEndOffset};
 use klamm_records::HEADER_BYTES;
 use klamm_replication::{EpochEnd, Event, ThrottleEffect};
@@ -20,6 +21,9 @@ pub const ANY_REPLICA: i32 = -2;
 
 /// The time that a consumer may take from the leader to a follower, and the follower to report it.
 const REDIRECT_NOTICE: Duration = Duration::from_secs(10);
+
+/// Younger batches were checked at their append, and still come from the page cache.
+const UNCHECKED_MAX: Duration = Duration::from_secs(1);
 
 /// The most bytes of a consumer's response that are in memory instead of files. No budget counts them, but a
 /// connection has only one large response at a time.
@@ -117,6 +121,8 @@ pub struct ReadResult {
     pub aborted: Option<Vec<AbortedRange>>,
     /// True if the records are for a consumer, and may have batches that it must not get (docs/internals/log.md).
     pub may_have_empty_batches: bool,
+    /// True if the records are for a consumer, and must pass [`klamm_storage::intact_length`] first.
+    pub needs_check: bool,
     /// For a follower: the encoded times of late appends, if it may lack them.
     pub late_appends: Bytes,
     /// The data to load into the page cache before the read can succeed.
@@ -144,6 +150,7 @@ impl ReadResult {
             at_end: false,
             aborted: Some(Vec::new()),
             may_have_empty_batches: false,
+            needs_check: false,
             late_appends: Bytes::new(),
             uncached: None,
             archived: None,
@@ -372,6 +379,9 @@ impl Partition {
                 }
             }
             nothing.may_have_empty_batches = self.log.may_have_empty_batches(fetch.offset);
+            let age = self.append_times.age(now.mono, fetch.offset);
+            let is_new = matches!(age, RecordAge::Known(age) if age < UNCHECKED_MAX);
+            nothing.needs_check = self.log.config().checks_reads && !is_new;
             self.traffic.window.consumed += u64::from(records.length);
             nothing.consumed = Some((Arc::clone(&self.counters), fetched.offsets));
         }

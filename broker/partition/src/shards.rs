@@ -4,7 +4,7 @@ use super::{ByShard, LogDirs, Outbox, Shard, ShardHandle};
 use klamm_net::ShutdownSignal;
 use klamm_protocol::ErrorCode;
 use klamm_storage::Device;
-use klamm_types::{BrokerId, LeaderEpoch, Mono, TopicIdPartition};
+use klamm_types::{BrokerId, LeaderEpoch, Mono, Offset, TopicIdPartition};
 use klamm_world::World;
 use std::{
     path::Path,
@@ -208,6 +208,14 @@ impl Shards {
                 *partition = Err(late);
             }
         }
+    }
+
+    /// Asks for a check of the batches from `offset` on, and for their repair.
+    pub async fn suspect(&self, partition: LocalPartition, offset: Offset) {
+        let suspect = |shard: &mut Shard, id, offset| {
+            shard.replica(id, LeaderEpoch::NONE).map(|one| one.suspect(offset))
+        };
+        self.run_on_partitions(vec![(Ok(partition), offset)], suspect).await;
     }
 
     /// Runs `work` for each partition on its log thread. The results are in the order of the items.

@@ -15,7 +15,7 @@ use klamm_partition::{
 };
 use klamm_protocol::{ErrorCode, Refused};
 use klamm_share::{Acquired, Demand, LogBatch};
-use klamm_storage::Limit;
+use klamm_storage::{Limit, intact_length};
 use klamm_types::{Chunk, FileSlice, LeaderEpoch, Now, Offset};
 use std::sync::Arc;
 
@@ -44,6 +44,8 @@ pub struct Delivery {
     pub is_full: bool,
     /// There is nothing to acquire until the interest is marked.
     pub is_drained: bool,
+    /// The offset of the read, if its batches must be checked.
+    unchecked_from: Option<Offset>,
 }
 
 /// The result of a step. Except for the first, each asks for something that the log thread must not wait for.
@@ -57,7 +59,24 @@ enum Step {
     Again,
 }
 
+/// Only the acquired batches are checked, which may be a small part of the read. Damage costs their records one
+/// attempt: once it is known, reads fail before they lock anything.
 pub async fn acquire(broker: &dyn Host, acquisition: Acquisition) -> Result<Delivery, Refused> {
+    let partition = acquisition.share.local;
+    let delivery = lock_records(broker, acquisition).await?;
+    let Some(from) = delivery.unchecked_from else { return Ok(delivery) };
+
+    let records = delivery.records.clone();
+    let is_damaged =
+        |chunk: &Chunk| matches!(chunk, Chunk::File(slice) if intact_length(slice, true) < slice.length);
+    if broker.world().blocking(move || records.iter().any(is_damaged)).await {
+        broker.shards().suspect(partition, from).await;
+        return Err(refusal(ErrorCode::KafkaStorageError));
+    }
+    Ok(delivery)
+}
+
+async fn lock_records(broker: &dyn Host, acquisition: Acquisition) -> Result<Delivery, Refused> {
     let (world, share) = (broker.world(), &acquisition.share);
     let (shard, mut warmed, mut is_confirmed) = (broker.shards().get(share.local.shard), 0, false);
     share.watch(&acquisition.interest);
@@ -240,7 +259,8 @@ impl Acquisition {
         let (acquired, has_moved) = locked?.unwrap_or_default();
         if !acquired.is_empty() {
             let records = headers.select(&acquired);
-            return Ok(Step::Done(Delivery { acquired, records, ..Delivery::default() }));
+            let unchecked_from = read.needs_check.then_some(from);
+            return Ok(Step::Done(Delivery { acquired, records, unchecked_from, ..Delivery::default() }));
         }
         match headers.stop {
             Some(Stop::Uncached) => Ok(Step::Warm(headers.rest)),

@@ -18,6 +18,7 @@ mod error;
 mod files;
 mod flush;
 mod index_file;
+mod intact;
 mod journal;
 mod log;
 mod log_dir;
@@ -34,6 +35,7 @@ pub use directory_ids::{record_directory_ids, recorded_directory_id};
 pub use error::{AppendError, ReadError, StorageError, is_no_space};
 pub use files::{Sync, read as read_file, read_slice, replace as replace_file};
 pub use flush::{FlushDepth, FlushWork, Flushed, flush_round, pick_for_round};
+pub use intact::intact_length;
 pub use journal::{JournalLimits, Journaled};
 pub use klamm_log::{
     CleanupPolicy, DirtyPart, EpochEnd, EpochEntry, LogConfig, MetaProperties, RemovalLimit, SmallLog,

@@ -47,6 +47,8 @@ pub struct LogConfig {
     pub producer_id_expiration_ms: i64,
     /// The broker's `klamm.max.producers.per.partition`
     pub producers_max: usize,
+    /// The broker's `klamm.check.reads`
+    pub checks_reads: bool,
     pub tiering: Tiering,
     pub restored: Option<RestoredLog>,
     pub restored_at: Option<Wall>,
@@ -108,6 +110,7 @@ impl Default for LogConfig {
             delete_retention_ms: DAY_MS,
             producer_id_expiration_ms: DAY_MS,
             producers_max: 1000,
+            checks_reads: false,
             tiering: Tiering::default(),
             restored: None,
             restored_at: None,

@@ -219,6 +219,7 @@ impl LocalReplicas<'_> {
             min_compaction_lag_ms: settings.min_compaction_lag_ms,
             max_compaction_lag_ms: settings.max_compaction_lag_ms,
             delete_retention_ms: settings.delete_retention_ms,
+            checks_reads: self.node.settings.read(keys::KLAMM_CHECK_READS),
             tiering: Tiering {
                 is_enabled: settings.is_tiered,
                 is_paused: settings.remote_log_copy_disable,

@@ -540,3 +540,29 @@ fn a_backfill_is_retained_from_its_append_and_a_copy_starts_no_clock() {
     assert!(is_kept(&mut leader, 110 * HOUR));
     assert!(!is_kept(&mut leader, 110 * HOUR + 1));
 }
+
+#[test]
+fn a_checked_read_ends_before_its_first_doubtful_batch() {
+    // The batch and the byte that change, and the number of batches that pass without and with compaction.
+    for (index, byte, whole, compacted) in
+        [(0, 70, 0, 0), (2, 70, 2, 2), (2, 16, 2, 2), (2, 6, 2, 2), (3, 6, 3, 4), (3, 70, 3, 3)]
+    {
+        let folder = Folder::new();
+        let (_dir, mut log) = open(&folder, LogConfig::default());
+        for _ in 0..4 {
+            append(&mut log, batch(2, 20, 0)).expect("appends");
+        }
+        let read = log.read(Offset(0), Limit::End, 1 << 20, true).expect("in range").records.expect("some");
+        let size = read.length / 4;
+        let cut = klamm_types::FileSlice { length: read.length - 9, ..read.clone() };
+        assert_eq!(klamm_storage::intact_length(&cut, false), cut.length, "an incomplete batch is no damage");
+
+        let path = log.directory().join("00000000000000000000.log");
+        let mut bytes = std::fs::read(&path).expect("it exists");
+        bytes[(index * size + byte) as usize] ^= 1;
+        std::fs::write(&path, bytes).expect("it is writable");
+
+        let lengths = [false, true].map(|may_have_gaps| klamm_storage::intact_length(&read, may_have_gaps));
+        assert_eq!(lengths, [whole * size, compacted * size], "byte {byte} of batch {index}");
+    }
+}

@@ -220,6 +220,8 @@ pub const KLAMM_BUCKET_TAKEOVER: Key<Option<Str>> =
     Key::new("klamm.bucket.takeover", None);
 pub const KLAMM_BUCKET_URL: Key<Option<Str>> =
     Key::new("klamm.bucket.url", None);
+pub const KLAMM_CHECK_READS: Key<bool> =
+    Key::new("klamm.check.reads", Some("true"));
 pub const KLAMM_CHECK_RECORDS: Key<bool> =
     Key::new("klamm.check.records", Some("true"));
 pub const KLAMM_CONTROL_LISTENER: Key<Option<Str>> =
@@ -763,6 +765,7 @@ pub(crate) fn read_all(settings: &crate::Settings) {
     let _ = settings.read(KLAMM_BUCKET_SCRUB_INTERVAL_MS);
     let _ = settings.read(KLAMM_BUCKET_TAKEOVER);
     let _ = settings.read(KLAMM_BUCKET_URL);
+    let _ = settings.read(KLAMM_CHECK_READS);
     let _ = settings.read(KLAMM_CHECK_RECORDS);
     let _ = settings.read(KLAMM_CONTROL_LISTENER);
     let _ = settings.read(KLAMM_CONTROLLER_STEP_PARTITIONS);

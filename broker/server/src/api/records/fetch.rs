@@ -2,6 +2,7 @@
 
 use super::{
     empty_batches::omit_empty_batches,
+    fetch_check::check_reads,
     fetch_racks::{CrossRackRecords, way_back},
     fetch_read::{Outcome, local_partition, read_enough, summary_of},
     fetch_records::load_records,
@@ -68,7 +69,8 @@ pub async fn handle(call: Arc<Call>, request: FetchRequest) -> FetchResponse {
     let session = fetch.session.clone();
     let incremental = fetch.incremental;
     let client = client_of(&call, &request);
-    let (due, outcomes) = read_enough(&call, &request, &client, fetch, bytes_max).await;
+    let (due, mut outcomes) = read_enough(&call, &request, &client, fetch, bytes_max).await;
+    check_reads(&call, &client, &due, &mut outcomes).await;
     if call.broker.linger.has_begun() {
         // KafkaJS deadlocks when it gets records from a broker that its metadata no longer lists.
         call.hang_up("the broker is stopping");

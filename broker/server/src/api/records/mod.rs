@@ -5,6 +5,7 @@ mod empty_batches;
 mod archived;
 pub mod delete_records;
 pub mod fetch;
+mod fetch_check;
 mod fetch_racks;
 mod fetch_read;
 mod fetch_records;

@@ -31,6 +31,12 @@ pub(super) const STORAGE: &[ConfigDef] = &[
     .cluster_wide(),
     int("default.replication.factor", "1", From(1), "Replication factor of topics that are created without one."),
     flag("delete.topic.enable", "true", "Allows the deletion of topics."),
+    flag(
+        "klamm.check.reads",
+        "true",
+        "Verifies the checksums of batches that are older than a second before a consumer gets them. false sends them \
+         unread, as Kafka does, so a consumer that checks nothing can get damaged records.",
+    ),
     flag("klamm.check.records", "true", "Default of the topic setting klamm.check.records.")
         .cluster_wide(),
     text("klamm.durability", "auto", OneOf(DURABILITIES), "Default of the topic setting klamm.durability.")
