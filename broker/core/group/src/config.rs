@@ -21,6 +21,8 @@ pub struct GroupConfig {
     pub offset_metadata_max_size: usize,
     /// `offsets.retention.minutes`
     pub offsets_retention: Duration,
+    /// An empty group keeps the offsets that point into their logs for this long, if that is longer.
+    pub offsets_retention_max: Duration,
     /// `offsets.retention.check.interval.ms`
     pub offsets_retention_check_interval: Duration,
     /// `offsets.commit.timeout.ms`: time that an append may take to be committed. Then the request fails.
@@ -52,6 +54,7 @@ impl Default for GroupConfig {
             max_size: i32::MAX as usize,
             offset_metadata_max_size: 4096,
             offsets_retention: Duration::from_secs(7 * 24 * 60 * 60),
+            offsets_retention_max: Duration::ZERO,
             offsets_retention_check_interval: Duration::from_secs(10 * 60),
             commit_timeout: Duration::from_secs(5),
             consumer_max_size: i32::MAX as usize,

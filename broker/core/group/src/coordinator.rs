@@ -7,14 +7,14 @@ use crate::{
     Exit,
     classic::ClassicGroup,
     config::GroupConfig,
-    event::{Context, Effect, Event, GroupView, Notice, Request, Response},
+    event::{Context, Effect, Event, GroupView, LogStarts, Notice, Request, Response},
     failure::refusal,
     group::Group,
     in_flight::{Append, InFlight, Turn},
     kind::{Either, Kind},
     modern::{Cluster, NoTopics, Step},
     mutants,
-    offsets::{DeferredFetches, Offsets, OpenTransactions},
+    offsets::{DeferredFetches, Logs, Offsets, OpenTransactions},
     request,
     stats::{GroupStats, Phase, Tally, TopicOffsets},
 };
@@ -42,6 +42,7 @@ pub struct GroupCoordinator {
     /// Time of the next search for expired offsets.
     next_expiry: Mono,
     expiry_time: Wall,
+    log_starts: Arc<LogStarts>,
     /// Number of records that could not be decoded. They stay in the log.
     pub(crate) unreadable: u64,
     pub(crate) tally: Tally,
@@ -100,6 +101,7 @@ impl GroupCoordinator {
             wakes: BTreeSet::new(),
             next_expiry: Mono(u64::MAX),
             expiry_time: Wall(i64::MAX),
+            log_starts: Arc::default(),
             unreadable: 0,
             tally: Tally::default(),
             exits: Vec::new(),
@@ -219,6 +221,7 @@ impl GroupCoordinator {
                 });
             }
             Event::Notice(Notice::Cluster(cluster)) => self.cluster = cluster,
+            Event::Notice(Notice::LogStarts(starts)) => self.log_starts = starts,
             Event::Notice(_) => {}
             Event::Marker(marker) => self.replay(now, Entry::Marker(marker)),
             Event::Tick => self.tick(now, out),
@@ -429,7 +432,9 @@ impl GroupCoordinator {
         if self.phase == Phase::Active && self.next_expiry <= now.mono {
             self.next_expiry = now.mono.plus(self.config.offsets_retention_check_interval);
             let expiry_time = now.wall.min(self.expiry_time);
-            self.for_all(now, out, |group, turn| group.expire(turn, expiry_time));
+            let (cluster, starts) = (Arc::clone(&self.cluster), Arc::clone(&self.log_starts));
+            let logs = Logs { cluster: &*cluster, starts: &starts };
+            self.for_all(now, out, |group, turn| group.expire(turn, expiry_time, &logs));
         }
     }
 }

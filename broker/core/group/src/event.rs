@@ -14,8 +14,8 @@ use klamm_protocol::{
     offset_fetch_response::OffsetFetchResponseGroup, sync_group_request::SyncGroupRequest,
     sync_group_response::SyncGroupResponse,
 };
-use klamm_types::{Bytes, Str, Uuid};
-use std::sync::Arc;
+use klamm_types::{Bytes, Offset, Str, TopicIdPartition, Uuid};
+use std::{collections::BTreeMap, sync::Arc};
 
 pub use klamm_coordinator::{AppendId, Caller, LogRecord, Transaction};
 
@@ -29,7 +29,11 @@ pub enum Notice {
     Cluster(Arc<dyn Cluster>),
     /// Topics were deleted. Their offsets are deleted, too.
     TopicsDeleted(Vec<Str>),
+    /// The logs in which empty groups have offsets begin here or later.
+    LogStarts(Arc<LogStarts>),
 }
+
+pub type LogStarts = BTreeMap<TopicIdPartition, Offset>;
 
 /// Header data of a request.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -42,7 +42,8 @@ pub use consumer::{
 };
 pub use coordinator::GroupCoordinator;
 pub use event::{
-    AppendId, Caller, Context, Effect, Event, GroupView, LogRecord, Notice, Request, Response, Transaction,
+    AppendId, Caller, Context, Effect, Event, GroupView, LogRecord, LogStarts, Notice, Request, Response,
+    Transaction,
 };
 pub use exits::{Exit, ExitCause, Exits};
 pub use modern::{AnswerDelay, Cluster, Patience, TopicFilter, TopicInfo, is_librdkafka};

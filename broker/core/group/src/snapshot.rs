@@ -1,7 +1,7 @@
 //! The groups of a coordinator, as the health checks sample them.
 
 use crate::{
-    Exits, GroupCoordinator, Phase,
+    Exits, GroupConfig, GroupCoordinator, Phase,
     consumer::classic_assignments,
     group::Group,
     kind::{
@@ -51,6 +51,8 @@ pub struct GroupSnapshot {
     pub commit_times: BTreeMap<Str, Wall>,
     /// For a group without members: the time from which its last offset expires, and the retention.
     pub offsets_expiry: Option<(Wall, Duration)>,
+    /// From this time on the group only keeps its offsets for a late return, and is not watched any more.
+    pub dormant_from: Option<Wall>,
     pub created_at: Option<Wall>,
     /// The last join or commit.
     pub used_at: Option<Wall>,
@@ -130,7 +132,7 @@ impl Group {
         }
     }
 
-    fn snapshot(&self, cluster: &dyn Cluster, offsets_retention: Duration) -> GroupSnapshot {
+    fn snapshot(&self, cluster: &dyn Cluster, config: &GroupConfig) -> GroupSnapshot {
         let summary = self.summary();
         let mut commit_times = BTreeMap::new();
         for (topic, _, offset) in self.offsets.committed() {
@@ -150,7 +152,10 @@ impl Group {
             client_id: self.attendance.committer.clone(),
             exits: self.attendance.exits.clone(),
             commit_times,
-            offsets_expiry: expires_from.map(|start| (start, offsets_retention)),
+            offsets_expiry: expires_from
+                .map(|start| (start, config.offsets_retention.max(config.offsets_retention_max))),
+            dormant_from: expires_from
+                .map(|start| Wall(start.0.saturating_add(config.offsets_retention.as_millis() as i64))),
             turnover: self.turnover.clone(),
             created_at: self.created_at(),
             used_at: committed_at.max(self.turnover.joined_at),
@@ -162,8 +167,7 @@ impl GroupCoordinator {
     /// Returns `None` before the log is loaded.
     #[must_use]
     pub fn snapshots(&self) -> Option<Vec<GroupSnapshot>> {
-        (self.phase == Phase::Active).then(|| {
-            self.groups().map(|group| group.snapshot(&*self.cluster, self.config.offsets_retention)).collect()
-        })
+        (self.phase == Phase::Active)
+            .then(|| self.groups().map(|group| group.snapshot(&*self.cluster, &self.config)).collect())
     }
 }

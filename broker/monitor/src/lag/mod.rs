@@ -10,6 +10,7 @@
 mod backlog;
 pub(crate) mod exporter;
 mod leaders;
+mod log_starts;
 mod markers;
 pub(crate) mod messages;
 mod progress;
@@ -19,6 +20,7 @@ mod sampler;
 pub use backlog::measure_backlogs;
 pub use leaders::offset_ranges;
 pub(crate) use leaders::read_backlogs;
+pub use log_starts::log_starts_of_empty_groups;
 pub use messages::{GroupLags, LagCache};
 pub use sample::{ReadSample, Sample};
 pub(crate) use sampler::observe_groups;

@@ -7,10 +7,10 @@ use super::{
 use crate::Host;
 use klamm_advice::{CoordinatorFacts, ExitFacts, Group, GroupSize, Member, Progress, TopicFacts};
 use klamm_evidence::{ExitCause, MemberExit};
-use klamm_group::{Exit, GroupSnapshot, TopicOffsets};
+use klamm_group::{Exit, Exits, GroupSnapshot, TopicOffsets};
 use klamm_metadata::{Image, Resource};
 use klamm_settings::TopicSettings;
-use klamm_types::{Now, PartitionIndex, Str, TopicId, TopicIdPartition, Wall};
+use klamm_types::{Mono, Now, PartitionIndex, Str, TopicId, TopicIdPartition, Wall};
 use std::{collections::BTreeMap, time::Duration};
 
 /// Clients choose their ids, and each history keeps two.
@@ -115,8 +115,11 @@ impl GroupSample {
             }
         }
 
+        let now = broker.world().clock.now().wall;
         for (id, group) in &mut groups {
-            if !image.config(&Resource::group(id.clone())).is_empty() {
+            if group.snapshot.dormant_from.is_some_and(|from| from <= now) {
+                group.forget_past();
+            } else if !image.config(&Resource::group(id.clone())).is_empty() {
                 group.max_lag = image.group_settings(broker.id(), broker.settings().values(), id).max_lag;
             }
         }
@@ -139,6 +142,13 @@ impl GroupSample {
             sample.set_all(image, &topic, Position::Uncommitted);
         }
         sample
+    }
+
+    /// Makes the group look new and without offsets, so that no rule finds a fault in it.
+    fn forget_past(&mut self) {
+        self.topics.clear();
+        self.snapshot.exits = Exits::default();
+        self.snapshot.turnover.since = Mono(u64::MAX); // another incarnation
     }
 
     fn add_offsets(&mut self, image: &Image, starts: &TopicOffsets, finished: Option<Vec<i64>>) {

@@ -53,6 +53,10 @@ pub fn start(broker: &Arc<Broker>, shutdown: &ShutdownSignal) {
         every(broker, shutdown, "directories", DIRECTORY_CHECK, directory_reports::report_changed);
         log_moves::start(broker, shutdown);
     }
+    if crate::group::extends_retention(&broker.node.settings) {
+        let interval = millis(keys::OFFSETS_RETENTION_CHECK_INTERVAL_MS);
+        every(broker, shutdown, "log starts", interval, report_log_starts);
+    }
     if TokenRules::of(&broker.node.settings).is_ok() {
         let interval = millis(keys::DELEGATION_TOKEN_EXPIRY_CHECK_INTERVAL_MS);
         every(broker, shutdown, "delegation tokens", interval, expire_tokens);
@@ -79,6 +83,12 @@ fn start_for_device(broker: &Arc<Broker>, shutdown: &ShutdownSignal, device: &Ar
             async move { checkpoint_device(&broker, &device, which).await }
         });
     }
+}
+
+/// Lets the group coordinators expire the offsets whose records are gone.
+async fn report_log_starts(broker: Arc<Broker>) {
+    let starts = klamm_monitor::lag::log_starts_of_empty_groups(&*broker).await;
+    broker.groups.coordinators.notify_all(&klamm_group::Notice::LogStarts(Arc::new(starts)));
 }
 
 /// Removes expired delegation tokens if this node is the active controller.

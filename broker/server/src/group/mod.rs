@@ -32,6 +32,8 @@ use std::{
     time::Duration,
 };
 
+const OFFSETS_RETENTION_MAX: Duration = Duration::from_hours(90 * 24);
+
 pub struct GroupService {
     config: GroupConfig,
     counters: GroupCounters,
@@ -170,6 +172,11 @@ impl Groups {
     }
 }
 
+/// An explicit `offsets.retention.minutes` has Kafka's meaning.
+pub(crate) fn extends_retention(settings: &Settings) -> bool {
+    !settings.values().contains_key(keys::OFFSETS_RETENTION_MINUTES.name)
+}
+
 fn config(settings: &Settings) -> GroupConfig {
     let policy = settings.read(keys::GROUP_CONSUMER_MIGRATION_POLICY);
     let allows =
@@ -191,6 +198,11 @@ fn config(settings: &Settings) -> GroupConfig {
         offsets_retention: Duration::from_secs(
             60 * u64::from(settings.read(keys::OFFSETS_RETENTION_MINUTES)),
         ),
+        offsets_retention_max: if extends_retention(settings) {
+            OFFSETS_RETENTION_MAX
+        } else {
+            Duration::ZERO
+        },
         offsets_retention_check_interval: settings.read(keys::OFFSETS_RETENTION_CHECK_INTERVAL_MS),
         share_max_size: settings.read(keys::GROUP_SHARE_MAX_SIZE) as usize,
         share_retry_interval: settings.read(keys::GROUP_SHARE_INITIALIZE_RETRY_INTERVAL_MS),

@@ -1,19 +1,38 @@
 //! Expiry of offsets (KIP-211). The retention of a group's offsets starts when the group becomes empty, not with the commit.
+//!
+//! By default an empty group keeps an offset for longer, unless its log is known to begin after it. A consumer that
+//! returns would otherwise skip or repeat records that still exist.
 
 use super::{CommittedOffset, OffsetChange, delete::forget};
 use crate::{
-    event::{Caller, Response},
+    event::{Caller, LogStarts, Response},
     group::Group,
     in_flight::{Purpose, Turn},
+    modern::Cluster,
     records,
 };
 use klamm_protocol::ErrorCode;
-use klamm_types::Wall;
+use klamm_types::{Offset, PartitionIndex, TopicId, TopicIdPartition, Wall};
 use std::time::Duration;
+
+/// What the coordinator knows of the logs.
+pub(crate) struct Logs<'a> {
+    pub(crate) cluster: &'a dyn Cluster,
+    pub(crate) starts: &'a LogStarts,
+}
+
+impl Logs<'_> {
+    fn may_contain(&self, topic: &str, partition: i32, offset: Offset) -> bool {
+        let Some(topic) = self.cluster.topic(topic) else { return false };
+        let id = TopicIdPartition { topic: TopicId(topic.id), partition: PartitionIndex(partition) };
+
+        offset >= self.starts.get(&id).copied().unwrap_or(Offset(0))
+    }
+}
 
 impl Group {
     /// Deletes expired offsets, and the group if it has no members and no other offsets.
-    pub(crate) fn expire(&mut self, turn: &mut Turn<'_>, now: Wall) {
+    pub(crate) fn expire(&mut self, turn: &mut Turn<'_>, now: Wall, logs: &Logs<'_>) {
         if self.is_being_deleted || !self.journal.is_settled() {
             return;
         }
@@ -22,8 +41,10 @@ impl Group {
             .slots()
             .filter(|(_, _, slot)| slot.pending == 0 && slot.open.is_empty())
             .filter_map(|(topic, partition, slot)| Some((topic, partition, slot.committed.as_ref()?)))
-            .filter(|(topic, _, offset)| {
-                !self.kind.is_subscribed_to(topic) && self.is_expired(offset, turn, now)
+            .filter(|(topic, partition, offset)| {
+                let is_useful =
+                    || self.kind.is_vacant() && logs.may_contain(topic, *partition, offset.offset);
+                !self.kind.is_subscribed_to(topic) && self.is_expired(offset, turn, now, is_useful)
             })
             .map(|(topic, partition, _)| forget(topic, partition))
             .collect();
@@ -37,12 +58,18 @@ impl Group {
         }
     }
 
-    fn is_expired(&self, offset: &CommittedOffset, turn: &Turn<'_>, now: Wall) -> bool {
+    fn is_expired(
+        &self,
+        offset: &CommittedOffset,
+        turn: &Turn<'_>,
+        now: Wall,
+        is_useful: impl Fn() -> bool,
+    ) -> bool {
         if let Some(end) = offset.expires_at {
             return now >= end;
         }
-        let since = self.kind.retention_start(offset);
-        since.is_some_and(|since| age(since, now) >= turn.config.offsets_retention)
+        let Some(age) = self.kind.retention_start(offset).map(|since| age(since, now)) else { return false };
+        age >= turn.config.offsets_retention && (age >= turn.config.offsets_retention_max || !is_useful())
     }
 
     /// Deletes the group on request, if it has no members.

@@ -4,13 +4,14 @@ use super::{
     readers::{Reader, heartbeat, settle},
     rig::{GROUP, Rig},
 };
-use crate::{Cluster, GroupConfig, Patience, Request};
+use crate::{Cluster, Event, GroupConfig, Notice, Patience, Request};
 use klamm_protocol::{
     ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse, ErrorCode, OffsetCommitRequest,
     OffsetCommitResponse,
     offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic},
 };
-use std::time::Duration;
+use klamm_types::{Offset, PartitionIndex, TopicId, TopicIdPartition};
+use std::{sync::Arc, time::Duration};
 
 const OK: Option<ErrorCode> = Some(ErrorCode::None);
 
@@ -297,6 +298,35 @@ pub(super) fn check_retention(rig: &mut Rig, fails_over: bool, mut beat: impl Fn
     rig.wait(90_000);
     assert_eq!(rig.coordinator.topic_offsets().len(), 1);
     rig.wait(20_000);
+    assert_eq!(rig.listed(), "");
+}
+
+#[test]
+fn an_empty_group_keeps_the_offsets_that_point_into_their_logs() {
+    let rig = &mut Rig::new(GroupConfig {
+        offsets_retention: Duration::from_secs(300),
+        offsets_retention_max: Duration::from_secs(900),
+        offsets_retention_check_interval: Duration::from_secs(10),
+        ..GroupConfig::default()
+    });
+    for partition in 0..3 {
+        assert_eq!(commit(rig, "", -1, partition), ErrorCode::None);
+    }
+    let partitions = |rig: &Rig| -> Vec<i32> {
+        let topics = rig.coordinator.topic_offsets().into_iter();
+        topics.flat_map(|topic| topic.offsets).map(|(partition, _)| partition).collect()
+    };
+
+    // All offsets are 5. The leader of the last partition does not answer.
+    let topic = TopicId(rig.cluster.topic("t").unwrap().id);
+    let start =
+        |(index, start)| (TopicIdPartition { topic, partition: PartitionIndex(index) }, Offset(start));
+    rig.handle(Event::Notice(Notice::LogStarts(Arc::new([(0, 6), (1, 5)].map(start).into()))));
+
+    for (millis, kept) in [(280_000, &[0, 1, 2][..]), (40_000, &[1, 2]), (560_000, &[1, 2]), (40_000, &[])] {
+        rig.wait(millis);
+        assert_eq!(partitions(rig), kept);
+    }
     assert_eq!(rig.listed(), "");
 }
 

@@ -6,7 +6,10 @@ use super::{
     configure, coordinator, has_record, require,
 };
 use crate::{Simulation, Violation, broker::idle::commit, mutants};
-use klamm_protocol::{ElectLeadersRequest, ErrorCode, FindCoordinatorRequest, OffsetFetchRequest};
+use klamm_protocol::{
+    ElectLeadersRequest, ErrorCode, FindCoordinatorRequest, OffsetCommitRequest, OffsetFetchRequest,
+    offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic},
+};
 use klamm_records::{BatchBuilder, Compression};
 use klamm_types::{Offset, Wall};
 use std::time::Duration;
@@ -19,6 +22,9 @@ const OFFSETS_CHECK: Duration = Duration::from_secs(600);
 
 /// More than the defaults of `retention.ms`, `delete.retention.ms` and `offsets.retention.minutes`.
 const EIGHT_DAYS_MS: i64 = 8 * 24 * 3_600_000;
+
+/// More than any offset of an empty group stays by default.
+const HUNDRED_DAYS_MS: i64 = 100 * 24 * 3_600_000;
 
 const RECORD: &str = "<record>";
 const GROUP: &str = "group";
@@ -136,12 +142,12 @@ async fn coordinator_is_ahead(simulation: Simulation) -> Result<(), Violation> {
     let node = find_coordinator(&setup).await;
     commit_offset(&setup).await;
 
-    restart_with_skew(&setup, node, EIGHT_DAYS_MS).await;
+    restart_with_skew(&setup, node, HUNDRED_DAYS_MS).await;
     assert_eq!(find_coordinator(&setup).await.id, node.id);
     simulation.sleep(OFFSETS_CHECK).await;
     require(has_offset(&setup).await, "a committed offset has expired early")?;
 
-    jump_all(&setup, EIGHT_DAYS_MS);
+    jump_all(&setup, HUNDRED_DAYS_MS);
     simulation.sleep(OFFSETS_CHECK).await;
     require(!has_offset(&setup).await, "an expired offset stays")
 }
@@ -151,12 +157,41 @@ async fn coordinator_is_behind(simulation: Simulation) -> Result<(), Violation> 
     let setup = start(&simulation, 2).await;
     let node = find_coordinator(&setup).await;
 
-    node.host.jump_clock(-EIGHT_DAYS_MS);
+    node.host.jump_clock(-HUNDRED_DAYS_MS);
     commit_offset(&setup).await;
-    node.host.jump_clock(EIGHT_DAYS_MS);
+    node.host.jump_clock(HUNDRED_DAYS_MS);
 
     simulation.sleep(OFFSETS_CHECK + SETTLE).await;
     require(has_offset(&setup).await, "a committed offset has expired by a wrong timestamp")
+}
+
+/// Two groups are away for eight days. Retention deletes the record of only one of them.
+async fn groups_are_away(simulation: Simulation) -> Result<(), Violation> {
+    let setup = start(&simulation, 2).await;
+    let leader = setup.create_topic("delete").await;
+    setup.produce(leader, RECORD, -1).await;
+
+    for (group, committed_offset) in [("behind", 0), (GROUP, 1)] {
+        let partitions = vec![OffsetCommitRequestPartition { committed_offset, ..Default::default() }];
+        let request = OffsetCommitRequest {
+            group_id: group.into(),
+            generation_id_or_member_epoch: -1,
+            topics: vec![OffsetCommitRequestTopic { name: TOPIC.into(), partitions, ..Default::default() }],
+            ..Default::default()
+        };
+        coordinator(&setup.world, &setup.cluster.names(), group).await.call(7, &request).await.unwrap();
+    }
+    let is_kept = async |group: &'static str| {
+        let request = OffsetFetchRequest { group_id: group.into(), topics: None, ..Default::default() };
+        let mut client = coordinator(&setup.world, &setup.cluster.names(), group).await;
+        !client.call(7, &request).await.unwrap().topics.is_empty()
+    };
+    assert!(is_kept("behind").await);
+
+    jump_all(&setup, EIGHT_DAYS_MS);
+    simulation.sleep(3 * OFFSETS_CHECK).await;
+    require(is_kept(GROUP).await, "an offset that points into the log has expired")?;
+    require(!is_kept("behind").await, "an offset before the start of the log stays")
 }
 
 /// The machine of a single broker wakes from a suspend.
@@ -227,6 +262,11 @@ fn a_coordinator_that_is_ahead_keeps_offsets() {
 #[test]
 fn a_coordinator_that_is_behind_commits_with_the_cluster_time() {
     check_seeds(coordinator_is_behind, mutants::StampByOwnClock, 0..1);
+}
+
+#[test]
+fn an_empty_group_keeps_only_an_offset_that_points_into_the_log() {
+    assert_eq!(crate::run_once(0, groups_are_away, false).result, Ok(()));
 }
 
 #[test]

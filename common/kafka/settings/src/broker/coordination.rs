@@ -77,7 +77,8 @@ pub(super) const GROUPS: &[ConfigDef] = &[
         "10080",
         From(1),
         "Time after which the committed offsets of an empty group expire.",
-    ),
+    )
+    .differs("unless it is set, offsets that still point into their log stay for 90 days"),
     int("offsets.topic.compression.codec", "0", Any, "Compression of __consumer_offsets.")
         .only(&["0"], "Klamm does not compress this topic"),
     int(
