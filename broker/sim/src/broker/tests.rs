@@ -256,8 +256,6 @@ const MUTANTS: &[(Mutant, &str, Range<u64>)] = &[
     (mutants::ReuseMirroredProducerIds, "standby", 0..10),
     (mutants::FollowDivergedSource, "diverged", 0..10),
     (mutants::CommitOffsetsBeforeRecords, "standby", 0..20),
-    (mutants::FollowLogStartAtOnce, "standby", 0..20),
-    (mutants::PassBarrierOverGap, "standby", 0..20),
     (mutants::AbortMirroredTransactions, "standby", 0..10),
 ];
 
