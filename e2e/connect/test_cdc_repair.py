@@ -190,6 +190,24 @@ def test_the_row_of_an_application_stays_after_the_topic_has_expired(tmp_path, c
 
 
 @long
+@pytest.mark.parametrize("has_new_key", [False, True], ids=["truncated", "new-key"])
+def test_an_application_can_take_a_key_that_the_source_has_had(tmp_path, cluster, has_new_key):
+    """The topic still has the record of the id 3."""
+    copies = Copies(tmp_path, cluster)
+    copies.replicas = [copies.jdbc]
+    copies.run("update t set n = id + 10")
+    copies.start()
+    copies.expect()
+    with copies.repaired():
+        copies.run("alter table t drop constraint t_pkey, add primary key (n)" if has_new_key else "truncate t")
+    copies.expect()
+
+    copies.run(f"insert into {copies.jdbc.name} (id, n) values (3, 3)", "truncate t", "insert into t values (9, 9)")
+    copies.wait_for_notice(WAITS)
+    assert {"id": 3, "n": 3} in copies.jdbc.read()
+
+
+@long
 def test_a_sink_goes_on_without_its_table_of_keys_and_names_it(tmp_path, cluster):
     copies = Copies(tmp_path, cluster)
     copies.run("create user writer login password 'writer'", "grant create on schema public to writer")

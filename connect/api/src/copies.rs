@@ -45,8 +45,9 @@ pub struct StoredRow {
     pub key: String,
     /// The [writer](crate::SourceTable::writer) of its last record, if the copy stores headers.
     pub writer: Option<String>,
-    /// Otherwise it stores [claims](Copies::claim), and this stands for the row in them.
-    pub key_hash: Option<u64>,
+    /// Otherwise it stores [claims](Copies::claim), in which any of these can stand for the row. New claims take the
+    /// first.
+    pub key_hashes: Vec<u64>,
 }
 
 /// A copy's answer for one record. `key` is for users, such as `id=7`. It is made from the record, and is the same
@@ -103,7 +104,7 @@ pub trait Copies: Send {
     }
 
     /// Lists a few thousand rows, in any order. A scan returns each row once that no record touches meanwhile. Only
-    /// one scan runs at a time, unless rows have a `key_hash`, and it does not outlast the task. `range` has bounds only
+    /// one scan runs at a time, unless rows have `key_hashes`, and it does not outlast the task. `range` has bounds only
     /// if `hash` has answered.
     async fn scan(&mut self, topic: &str, range: &KeyRange, after: Option<&str>) -> Result<Page<StoredRow>>;
 
@@ -122,13 +123,14 @@ pub trait Copies: Send {
     /// Durably writes the staged rows if `is_wanted`, and releases them. Returns the cause for each that is refused.
     async fn finish(&mut self, is_wanted: bool) -> Result<Vec<DataError>>;
 
-    /// Records that a [`writer`](writer_name) has had the rows with these [hashes](StoredRow::key_hash). The sink does
+    /// Records that a [`writer`](writer_name) has had the rows with these [hashes](StoredRow::key_hashes). The sink does
     /// so by itself for each row that it writes.
     async fn claim(&mut self, _topic: &str, _writer: &str, _key_hashes: Vec<u64>) -> Result<()> {
         Ok(())
     }
 
-    /// Lists the writer's claims. One ends when the sink deletes its row, or another source writes it.
+    /// Lists the writer's claims. One ends when the sink deletes its row, or another source writes it. A copy that
+    /// keeps claims has several pages, also if they are empty.
     async fn read_claims(&mut self, _topic: &str, _writer: &str, _after: Option<&str>) -> Result<Page<u64>> {
         Ok(Page { rows: Vec::new(), next: None })
     }

@@ -24,13 +24,14 @@ const TAIL_ENTRIES_MAX: usize = 1 << 18;
 const CHUNK_ENTRIES_MAX: usize = 1 << 16;
 const ENTRY_BYTES: usize = 12;
 
-/// Takes the key's columns with their texts, as the database prints them.
-pub fn hash_key<'a>(key: impl Iterator<Item = (&'a Column, impl AsRef<str>)>) -> u64 {
+/// Takes the [number](super::state::TableState::key_number) of a key, and its columns with their texts as the database
+/// prints them.
+pub fn hash_key<'a>(number: usize, key: impl Iterator<Item = (&'a Column, impl AsRef<str>)>) -> u64 {
     // A record and its table can have the columns in different orders.
     let mut key = Vec::from_iter(key);
     key.sort_by_key(|(column, _)| &column.name);
 
-    key.iter().fold(0, |seed, (column, text)| {
+    key.iter().fold(number as u64, |seed, (column, text)| {
         XxHash3_64::oneshot_with_seed(seed, normalize(column.kind, text.as_ref()).as_bytes())
     })
 }
@@ -333,9 +334,10 @@ pub fn of_rows(runs: &[Run], records: &[SinkRecord]) -> BTreeMap<TableName, Vec<
         {
             let writer = source.map(|source| writer_name(&record.origin.log.topic, Some(&source)));
             let entry = Entry::new(0, writer.as_deref());
+            let number = plan.basis.as_ref().map_or(0, |basis| basis.state.key_number);
             all.entry(target.table.clone()).or_default().extend(rows.iter().map(|row| {
                 let key = positions.iter().map(|at| (&target.columns[*at], print(&row.cells[*at])));
-                Entry { key: hash_key(key), ..entry }
+                Entry { key: hash_key(number, key), ..entry }
             }));
         }
     }

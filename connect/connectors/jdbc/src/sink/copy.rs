@@ -19,6 +19,8 @@ pub struct KeyedTable {
     pub state: Arc<TableState>,
     /// The first that is not NULL in a row identifies it. Its position is the row's *rank*. A missing table has none.
     keys: Vec<Keyset>,
+    /// Those of [`TableState::claimed_keys`], each with its age.
+    claimed_keys: Vec<(usize, Keyset)>,
 }
 
 fn encode(rank: usize, key: &[String]) -> String {
@@ -52,7 +54,9 @@ impl KeyedTable {
 
         let former = state.former_keys.iter().filter_map(|names| table.keyset(names));
         let keys = key.into_iter().chain(former).collect();
-        Ok(Some(Self { name: table.name, columns: table.columns, state, keys }))
+        let claimed = (1..).zip(&state.claimed_keys);
+        let claimed_keys = claimed.filter_map(|(age, names)| Some((age, table.keyset(names)?))).collect();
+        Ok(Some(Self { name: table.name, columns: table.columns, state, keys, claimed_keys }))
     }
 
     /// Another type can spell the same value differently.
@@ -107,17 +111,24 @@ impl KeyedTable {
         let within =
             range.condition(connection.dialect.engine(), &connection.dialect.quote(&keyset.columns[0].name));
         let condition = format!("{} AND {within}", self.has_rank(rank));
-        let statement = keyset.page(&keyset.texts(), &condition, &key, PAGE_ROWS);
+        let claimed = join(&self.claimed_keys, "", |(_, keyset)| format!(", {}", keyset.texts()));
+        let statement = keyset.page(&(keyset.texts() + &claimed), &condition, &key, PAGE_ROWS);
 
         let mut rows = Vec::new();
         for row in connection.run(statement).await? {
             key = keyset.read(&row, 0)?.expect("the statement selects no NULL");
             let shown = show_key(keyset.columns.iter().map(|column| &column.name).zip(key.clone()));
+
+            let (mut key_hashes, mut start) = (vec![self.hash_key(rank, keyset, &key)], key.len());
+            for (age, earlier) in &self.claimed_keys {
+                key_hashes.extend(earlier.read(&row, start)?.map(|key| self.hash_key(*age, earlier, &key)));
+                start += earlier.columns.len();
+            }
             rows.push(StoredRow {
                 id: RowId(encode(rank, &key).into_bytes()),
                 key: shown,
                 writer: None,
-                key_hash: Some(hash_key(keyset.columns.iter().zip(&key))),
+                key_hashes,
             });
         }
 
@@ -128,8 +139,13 @@ impl KeyedTable {
         Ok(Page { rows, next })
     }
 
+    /// `age` counts the changes of the table's key since this one.
+    fn hash_key(&self, age: usize, keyset: &Keyset, key: &[String]) -> u64 {
+        hash_key(self.state.key_number.wrapping_sub(age), keyset.columns.iter().zip(key))
+    }
+
     pub fn hash_keys(&self, rows: &[RowId]) -> Result<Vec<u64>, Failure> {
-        let hash = |(rank, key): (usize, Vec<String>)| hash_key(self.keys[rank].columns.iter().zip(key));
+        let hash = |(rank, key): (usize, Vec<String>)| self.hash_key(rank, &self.keys[rank], &key);
         rows.iter().map(|RowId(bytes)| self.decode(bytes).map(hash)).collect()
     }
 

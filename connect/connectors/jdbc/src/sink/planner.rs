@@ -161,6 +161,7 @@ impl Planner {
         if let Some(mut state) = self.histories.get(&table.name).filter(|state| !state.is_key_due).cloned() {
             state.history.dismiss_findings(i64::MAX);
             state.is_key_confirmed = true;
+            state.claimed_keys.clear();
             self.histories.store_and_rename(&mut table, &mut state).await?;
 
             evolve::establish_key(&mut table, &mut state).await?;

@@ -23,6 +23,12 @@ pub struct TableState {
     /// The table has been equal to its source since it got its key.
     #[serde(default)]
     pub is_key_confirmed: bool,
+    /// Counts the changes of the key, so that the [claims](super::claims) of one key match no row by another.
+    #[serde(default)]
+    pub key_number: usize,
+    /// Newest first, until the key is confirmed. Rows may have their claims by these.
+    #[serde(default)]
+    pub claimed_keys: Vec<Vec<String>>,
 }
 
 impl From<History> for TableState {
@@ -47,12 +53,15 @@ impl TableState {
             match alteration {
                 Alteration::Rename { from, to } | Alteration::SetAside { from, to } => {
                     self.due_renames.push((from.clone(), to.clone()));
-                    for name in self.former_keys.iter_mut().flatten().filter(|name| *name == from) {
+                    let keys = self.former_keys.iter_mut().chain(&mut self.claimed_keys);
+                    for name in keys.flatten().filter(|name| *name == from) {
                         name.clone_from(to);
                     }
                 }
                 Alteration::Rekey { former } if may_replace_key => {
                     self.former_keys.insert(0, former.clone());
+                    self.claimed_keys.insert(0, former.clone());
+                    self.key_number += 1;
                     self.is_key_due = true;
                     self.is_key_confirmed = false;
                 }

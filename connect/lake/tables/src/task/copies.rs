@@ -235,7 +235,7 @@ impl Copies for TableTask {
                     id: row_id(row.id),
                     key: self.describe_key(topic, &row.key).await?,
                     writer: row.writer,
-                    key_hash: None,
+                    key_hashes: Vec::new(),
                 });
             }
         }

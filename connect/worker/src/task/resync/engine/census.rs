@@ -43,6 +43,8 @@ pub struct Census<'a> {
     history: History,
     /// The key hashes of the unconfirmed rows that the source has had.
     claimed: Fingerprints,
+    /// Then a record is no proof, because its row may have gone in a `TRUNCATE`, and another writer has the key now.
+    keeps_claims: bool,
     /// The copy should have claims, and the source has none.
     lacks_claims: bool,
 }
@@ -108,6 +110,7 @@ impl<'a> Census<'a> {
             is_shared: scope.doubts.contains(&Doubt::OtherWriters),
             history: History::default(),
             claimed: Fingerprints::default(),
+            keeps_claims: false,
             lacks_claims: false,
         }
     }
@@ -261,8 +264,8 @@ impl<'a> Census<'a> {
         } else if self.is_former(row) {
             Author::Former
         } else if row.writer.is_some()
-            || self.history.has_written(Author::Source, &row.id)
-            || row.key_hash.is_some_and(|hash| self.claimed.contains(&hash))
+            || (self.history.has_written(Author::Source, &row.id) && !self.keeps_claims)
+            || row.key_hashes.iter().any(|hash| self.claimed.contains(hash))
             || Bug::ClaimAllRows.is_active()
         {
             Author::Source
@@ -288,7 +291,8 @@ impl<'a> Census<'a> {
         while let Some(rows) = scan.next(site).await? {
             let (confirmed, rows): (Vec<_>, _) =
                 rows.into_iter().partition(|row| self.confirmed.contains(&row.id));
-            let key_hashes = Vec::from_iter(confirmed.iter().filter_map(|row| row.key_hash));
+            let key_hashes =
+                Vec::from_iter(confirmed.iter().filter_map(|row| row.key_hashes.first().copied()));
             if self.scope.may_lack_claims && doomed.is_empty() && !key_hashes.is_empty() {
                 site.claim(key_hashes).await?;
             }
@@ -308,7 +312,7 @@ impl<'a> Census<'a> {
 
                 if doomed.is_empty() && !self.has_read_history && rows.iter().any(|row| row.writer.is_none())
                 {
-                    if rows.iter().any(|row| row.key_hash.is_some()) {
+                    if rows.iter().any(|row| !row.key_hashes.is_empty()) {
                         self.read_claims(site, ranges).await?;
                     }
                     self.read(site, between(&Offsets::new(), &self.from), Stretch::History).await?;
@@ -328,7 +332,7 @@ impl<'a> Census<'a> {
         let mut scan = Scan { ranges, cursor: None };
         while let Some(rows) = scan.next(site).await? {
             let rows = rows.iter().filter(|row| !self.confirmed.contains(&row.id));
-            rows.filter_map(|row| row.key_hash).for_each(|hash| unconfirmed.insert(&hash));
+            rows.flat_map(|row| &row.key_hashes).for_each(|hash| unconfirmed.insert(hash));
             self.check_rows(unconfirmed.count())?;
         }
 
@@ -340,6 +344,7 @@ impl<'a> Census<'a> {
                 .iter()
                 .filter(|hash| unconfirmed.contains(hash))
                 .for_each(|hash| self.claimed.insert(hash));
+            self.keeps_claims |= page.next.is_some();
             self.lacks_claims &= page.rows.is_empty();
             cursor = page.next;
             if cursor.is_none() {

@@ -285,7 +285,7 @@ impl Site for Handle<'_> {
             id: RowId(vec![key]),
             key: key.to_string(),
             writer: None,
-            key_hash: Some(key.into()),
+            key_hashes: vec![key.into()],
         };
 
         let rows = Vec::from_iter(
