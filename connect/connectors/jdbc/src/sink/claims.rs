@@ -1,7 +1,7 @@
 //! Records in `klamm_keys` which source has written each row of a copy.
 //!
 //! A row does not show its writer, and the topic that would show it expires. So each transaction that writes or deletes
-//! rows also stores a *chunk* with an [`Entry`] for each, and a repair deletes unasked only what its source has claimed.
+//! rows also stores a *chunk* with an [`Entry`] for each, and a repair deletes unasked only its source's claims.
 //!
 //! The last entry of a key counts. The database numbers a chunk while its transaction has the locks of its rows, so
 //! the numbers have the order of each key's changes. New chunks form the *tail*. A full tail is spread over 64 *parts*,
@@ -63,6 +63,10 @@ fn print(cell: &Parameter) -> String {
     }
 }
 
+fn hash_writer(name: Option<&str>) -> u32 {
+    name.map_or(0, |name| XxHash3_64::oneshot(name.as_bytes()) as u32 | 1)
+}
+
 #[derive(Clone, Copy)]
 pub struct Entry {
     key: u64,
@@ -72,7 +76,7 @@ pub struct Entry {
 
 impl Entry {
     pub fn new(key: u64, writer: Option<&str>) -> Self {
-        Self { key, writer: writer.map_or(0, |name| XxHash3_64::oneshot(name.as_bytes()) as u32 | 1) }
+        Self { key, writer: hash_writer(writer) }
     }
 
     fn is_claim(&self) -> bool {
@@ -257,8 +261,8 @@ impl Claims {
         table: &TableName,
         entries: &[Entry],
     ) -> Result<(), Failure> {
-        let (ledger, has_claim) =
-            (Ledger { table, dialect: connection.dialect }, entries.iter().any(Entry::is_claim));
+        let ledger = Ledger { table, dialect: connection.dialect };
+        let has_claim = entries.iter().any(Entry::is_claim);
 
         // An archive deletes no row unasked, so it needs no proof.
         if settings.flag(&keys::DELETE)
@@ -313,7 +317,8 @@ impl Claims {
         }
 
         let part = 1 + after.and_then(|part| part.parse().ok()).unwrap_or(TAIL);
-        let (own, (_, entries)) = (Entry::new(0, Some(writer)).writer, ledger.read(connection, part).await?);
+        let (_, entries) = ledger.read(connection, part).await?;
+        let own = hash_writer(Some(writer));
         let rows = entries.iter().filter(|entry| entry.writer == own).map(|entry| entry.key).collect();
         Ok(Page { rows, next: (part < PARTS).then(|| part.to_string()) })
     }
@@ -333,11 +338,11 @@ pub fn of_rows(runs: &[Run], records: &[SinkRecord]) -> BTreeMap<TableName, Vec<
             && let Some(positions) = target.positions(&target.conflict).filter(|key| !key.is_empty())
         {
             let writer = source.map(|source| writer_name(&record.origin.log.topic, Some(&source)));
-            let entry = Entry::new(0, writer.as_deref());
+            let writer = hash_writer(writer.as_deref());
             let number = plan.basis.as_ref().map_or(0, |basis| basis.state.key_number);
             all.entry(target.table.clone()).or_default().extend(rows.iter().map(|row| {
                 let key = positions.iter().map(|at| (&target.columns[*at], print(&row.cells[*at])));
-                Entry { key: hash_key(number, key), ..entry }
+                Entry { key: hash_key(number, key), writer }
             }));
         }
     }

@@ -203,7 +203,8 @@ impl Task {
         }
 
         let connection = self.database.connection().await?;
-        let claims = claims::of_rows(runs, records);
+        let claims =
+            if self.settings.flag(&keys::DELETE) { claims::of_rows(runs, records) } else { BTreeMap::new() };
         for (table, entries) in &claims {
             self.claims.prepare(connection, &self.settings, table, entries).await?;
         }
