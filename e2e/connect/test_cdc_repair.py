@@ -208,19 +208,72 @@ def test_an_application_can_take_a_key_that_the_source_has_had(tmp_path, cluster
 
 
 @long
-def test_a_sink_goes_on_without_its_table_of_keys_and_names_it(tmp_path, cluster):
+@pytest.mark.parametrize("kind", ["postgres", "mariadb"])
+@pytest.mark.parametrize("event", ["truncate", "gap"])
+def test_an_application_can_take_the_key_of_a_row_that_was_deleted_by_hand(tmp_path, cluster, kind, event):
+    copies = Copies(tmp_path, cluster, kind)
+    copies.replicas = [copies.jdbc]
+    copies.start()
+    copies.expect()
+
+    copies.run(f"delete from {copies.jdbc.name} where id = 1")
+    with copies.repaired():
+        if event == "truncate":
+            copies.run(*TRUNCATE)
+        else:
+            copies.miss(*DELETE, *GAP)
+    copies.expect()
+
+    # The other rows have kept their claims.
+    with copies.repaired():
+        copies.run("truncate t", "insert into t values (2, 0)")
+    copies.expect()
+
+    copies.run(f"insert into {copies.jdbc.name} (id, n) values (1, 5)", "truncate t", "insert into t values (2, 7)")
+    copies.wait_for_notice(WAITS)
+    copies.expect({1: 5, 2: 7})
+
+
+def start_with_own_user(tmp_path, cluster):
     copies = Copies(tmp_path, cluster)
     copies.run("create user writer login password 'writer'", "grant create on schema public to writer")
     copies.jdbc.connector |= {"connection.user": "writer", "connection.password": "writer"}
     copies.replicas = [copies.jdbc]
     copies.start()
     copies.expect()
+    return copies
 
+
+@long
+def test_a_sink_goes_on_without_its_table_of_keys_and_names_it(tmp_path, cluster):
+    copies = start_with_own_user(tmp_path, cluster)
     copies.run("revoke all on klamm_keys from writer", *GAP)
     copies.expect()
     expire(cluster, copies.topic)
     copies.run(*TRUNCATE)
     copies.wait_for_notice("klamm_keys")
+
+
+@long
+@pytest.mark.parametrize("has_stranger", [True, False], ids=["reused", "verified"])
+def test_the_keys_prove_nothing_after_a_time_without_their_grant(tmp_path, cluster, has_stranger):
+    copies = start_with_own_user(tmp_path, cluster)
+    copies.run("revoke all on klamm_keys from writer", *DELETE, *GAP)
+    copies.expect()
+    copies.run("grant all on klamm_keys to writer")
+    copies.start()
+    expire(cluster, copies.topic)
+
+    if has_stranger:
+        copies.run(f"insert into {copies.jdbc.name} (id, n) values (1, 5)")
+        copies.run("truncate t", "insert into t values (2, 7), (3, 0), (4, 0)")
+        copies.wait_for_notice(WAITS)
+        copies.expect({1: 5, 2: 7, 3: 0, 4: 0})
+    else:
+        connect(copies.worker, "verify", "source")
+        copies.run("truncate t", "insert into t values (2, 7)")
+        copies.expect()
+        wait_until_healthy(copies.worker)
 
 
 @long

@@ -50,6 +50,30 @@ pub struct StoredRow {
     pub key_hashes: Vec<u64>,
 }
 
+/// Whether a copy can keep [claims](Copies::claim).
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ClaimStore {
+    /// The copy stores the writer with each row, or deletes none.
+    Needless,
+    Missing,
+    /// It may exist, but the sink cannot use it.
+    Closed,
+    Open,
+}
+
+impl ClaimStore {
+    /// The cause of a [`DriftKind::ClosedClaims`](crate::DriftKind::ClosedClaims).
+    pub const CLOSED: &str = "the sink could not record which rows it has written and deleted";
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ClaimPage {
+    pub key_hashes: Vec<u64>,
+    /// Tells these claims from later ones for the same keys.
+    pub version: u64,
+    pub next: Option<String>,
+}
+
 /// A copy's answer for one record. `key` is for users, such as `id=7`. It is made from the record, and is the same
 /// exactly for the records of one key.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -104,8 +128,8 @@ pub trait Copies: Send {
     }
 
     /// Lists a few thousand rows, in any order. A scan returns each row once that no record touches meanwhile. Only
-    /// one scan runs at a time, unless rows have `key_hashes`, and it does not outlast the task. `range` has bounds only
-    /// if `hash` has answered.
+    /// one scan runs at a time, unless rows have `key_hashes`, and it does not outlast the task. `range` has bounds
+    /// only if `hash` has answered.
     async fn scan(&mut self, topic: &str, range: &KeyRange, after: Option<&str>) -> Result<Page<StoredRow>>;
 
     /// Returns those of the rows that exist, at most 10,000, and keeps other tasks from writing them until `delete`.
@@ -123,16 +147,29 @@ pub trait Copies: Send {
     /// Durably writes the staged rows if `is_wanted`, and releases them. Returns the cause for each that is refused.
     async fn finish(&mut self, is_wanted: bool) -> Result<Vec<DataError>>;
 
-    /// Records that a [`writer`](writer_name) has had the rows with these [hashes](StoredRow::key_hashes). The sink does
-    /// so by itself for each row that it writes.
+    async fn open_claims(&mut self, _topic: &str) -> Result<ClaimStore> {
+        Ok(ClaimStore::Needless)
+    }
+
+    /// Records that a [`writer`](writer_name) has had the rows with these [hashes](StoredRow::key_hashes). The sink
+    /// does so by itself for each row that it writes.
     async fn claim(&mut self, _topic: &str, _writer: &str, _key_hashes: Vec<u64>) -> Result<()> {
         Ok(())
     }
 
-    /// Lists the writer's claims. One ends when the sink deletes its row, or another source writes it. A copy that
-    /// keeps claims has several pages, also if they are empty.
-    async fn read_claims(&mut self, _topic: &str, _writer: &str, _after: Option<&str>) -> Result<Page<u64>> {
-        Ok(Page { rows: Vec::new(), next: None })
+    /// Lists the writer's claims. One ends when the sink deletes its row, or another source writes it.
+    async fn read_claims(&mut self, _topic: &str, _writer: &str, _after: Option<&str>) -> Result<ClaimPage> {
+        Ok(ClaimPage::default())
+    }
+
+    /// Ends the claims that are left in a page of `read_claims`. One that was renewed since then stays.
+    async fn release_claims(&mut self, _topic: &str, _page: &ClaimPage) -> Result<()> {
+        Ok(())
+    }
+
+    /// Ends all claims of all writers.
+    async fn forget_claims(&mut self, _topic: &str) -> Result<()> {
+        Ok(())
     }
 
     /// The table equals its source. The task forgets its stored notices that say otherwise. Each task that has a

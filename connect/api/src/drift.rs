@@ -23,6 +23,16 @@ pub enum DriftKind {
     OtherDatabase,
     /// The settings make the copy keep deleted rows. That calls for no repair, but outlasts those settings.
     Archive,
+    /// The sink has worked without its [claims](crate::Copies::claim), so one of them may be for another writer's row.
+    ClosedClaims,
+}
+
+impl DriftKind {
+    /// The others only limit what a later repair may delete.
+    #[must_use]
+    pub fn calls_for_repair(self) -> bool {
+        !matches!(self, Self::Archive | Self::ClosedClaims)
+    }
 }
 
 /// A column of a source's table has another name.

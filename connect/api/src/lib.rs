@@ -25,7 +25,8 @@ pub use async_trait::async_trait;
 pub use bookmark::{Bookmark, Gap, Start, Starts, Stored};
 pub use converter::{Converter, Surroundings, TopicSchemas};
 pub use copies::{
-    Copies, CopyTable, Depth, HISTORY_TABLE, KEYS_TABLE, Lookup, RowId, StoredRow, is_sink_table, writer_name,
+    ClaimPage, ClaimStore, Copies, CopyTable, Depth, HISTORY_TABLE, KEYS_TABLE, Lookup, RowId, StoredRow,
+    is_sink_table, writer_name,
 };
 pub use damage::Damage;
 pub use drift::{Drift, DriftKind, Rename};

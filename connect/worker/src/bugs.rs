@@ -28,6 +28,8 @@ pub enum Bug {
     RepairBeforeOlderRecords,
     /// A comparison looks for extra rows also in the ranges that it has only hashed.
     SweepHashedRanges,
+    /// A repair keeps the claim of a row that somebody else has deleted from the copy.
+    KeepOrphanedClaims,
 }
 
 #[cfg(test)]

@@ -24,7 +24,8 @@ use super::{
 };
 use crate::database::{Address, Cause, Connection, Database, Dialect, Failure};
 use klamm_connect_api::{
-    Context, Copies, Error, Rejected, Result, SinkRecord, SinkTask, Tolerance, async_trait,
+    ClaimStore, Context, Copies, DriftKind, Error, Rejected, Remarks, Result, SinkRecord, SinkTask,
+    Tolerance, async_trait,
 };
 use klamm_connect_core::Settings;
 use std::{
@@ -40,6 +41,7 @@ pub struct Task {
     planner: Planner,
     misfits: Misfits,
     claims: Claims,
+    remarks: Remarks,
     /// The open transaction has locked rows of this table.
     locked: Option<KeyedTable>,
     /// The rows that the open transaction has left out of a repair.
@@ -102,6 +104,7 @@ impl Task {
             planner: Planner::new(settings.clone(), address.clone(), context),
             misfits: Misfits::new(context.remarks.clone()),
             claims: Claims::default(),
+            remarks: context.remarks.clone(),
             locked: None,
             refused: Vec::new(),
             must_recall: settings.flag(&keys::EVOLVE),
@@ -207,6 +210,13 @@ impl Task {
             if self.settings.flag(&keys::DELETE) { claims::of_rows(runs, records) } else { BTreeMap::new() };
         for (table, entries) in &claims {
             self.claims.prepare(connection, &self.settings, table, entries).await?;
+            if self.claims.take_closed(table) {
+                let rows =
+                    runs.iter().filter(|run| run.plan.target.table == *table).flat_map(|run| &run.rows);
+                for topic in BTreeSet::from_iter(rows.map(|row| &records[row.index].origin.partition.0)) {
+                    self.remarks.suspect(topic, DriftKind::ClosedClaims, ClaimStore::CLOSED.to_owned());
+                }
+            }
         }
         transaction::write(connection, &self.settings, opening, runs, rejects).await?;
         for (table, entries) in &claims {

@@ -169,6 +169,14 @@ impl CopyKeeper<'_> {
             return Ok(report);
         }
 
+        // The scan of all keys is left out of a plain comparison, after which no doubt ends.
+        if order.repair.is_some()
+            || !scope.doubts.is_empty()
+            || board.open_causes(copy, order.topic).next().is_some()
+        {
+            engine::release_orphaned_claims(&mut site, &scope).await.map_err(not_skipped)?;
+        }
+
         self.settle(
             copy,
             order.topic,
@@ -207,8 +215,8 @@ impl CopyKeeper<'_> {
             let committed = site::committed(self.run, self.resolved).await?;
             upkeep.passed = (0..).map_while(|index| committed.get(&(topic.into(), index)).copied()).collect();
         }
-        let is_served = |cause: &Cause| cause.kind != DriftKind::Archive || !scope.is_archive();
-        upkeep.served = causes.into_iter().filter(is_served).map(|cause| cause.id).collect();
+        upkeep.served =
+            causes.into_iter().filter(|cause| scope.serves(cause)).map(|cause| cause.id).collect();
         topic.clone_into(&mut upkeep.topic);
         upkeep.cost = cost;
 

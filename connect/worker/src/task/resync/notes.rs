@@ -194,6 +194,7 @@ impl Note {
                 DriftKind::HiddenRemoval => "drift by hidden removal",
                 DriftKind::OtherDatabase => "drift by other database",
                 DriftKind::Archive => "drift of archive",
+                DriftKind::ClosedClaims => "drift by closed claims",
             },
             Self::Renames(_) => "renames",
             Self::Watched => "watched",
@@ -317,7 +318,7 @@ impl Board {
     pub fn unserved<'a>(&'a self, sink: &'a str, topic: &str) -> impl Iterator<Item = &'a Place> {
         let is_open = move |(place, cause): &&(Place, Cause)| {
             (place.sink.is_empty() || place.sink == sink)
-                && cause.kind != DriftKind::Archive
+                && cause.kind.calls_for_repair()
                 && self.served.get(&cause.id).is_none_or(|sinks| !sinks.contains(sink))
         };
         self.drifts(topic).iter().filter(is_open).map(|(place, _)| place)

@@ -18,7 +18,9 @@ use crate::{
     task::{Subscription, sink::SharedTask},
     worker::Resolved,
 };
-use klamm_connect_api::{CopyTable, Deletes, DriftKind, Error, Offsets, Result, SourceTable, TopicPartition};
+use klamm_connect_api::{
+    ClaimStore, CopyTable, Deletes, DriftKind, Error, Offsets, Result, SourceTable, TopicPartition,
+};
 use klamm_connect_client::{CopyResync, CopyState, VerifyState};
 use klamm_connect_core::DataError;
 use klamm_connect_transforms::Course;
@@ -352,6 +354,7 @@ impl<'a> CopyKeeper<'a> {
         let mut site = TaskSite::new(self.run, self.resolved, self.task, &self.consumed, target, is_wanted)?;
         let (report, doubts) =
             engine::sweep_stale_rows(&mut site, &scope, &proof, repair.consent).await.map_err(not_skipped)?;
+        engine::release_orphaned_claims(&mut site, &scope).await.map_err(not_skipped)?;
 
         if report.state == CopyState::Done {
             repair.database.clone_from(&snapshot.database);
@@ -362,7 +365,7 @@ impl<'a> CopyKeeper<'a> {
 
         // The resync has taken these doubts over. Other causes may be later than its snapshot.
         let doubts = causes.into_iter().filter(|cause| match cause.kind {
-            DriftKind::Archive => !scope.is_archive(),
+            DriftKind::Archive | DriftKind::ClosedClaims => scope.serves(cause),
             kind => matches!(kind, DriftKind::HiddenRemoval | DriftKind::OtherDatabase),
         });
         repair.upkeep.served.extend(doubts.map(|cause| cause.id));
@@ -418,6 +421,7 @@ impl<'a> CopyKeeper<'a> {
         let last = board.repairs.get(copy).cloned().unwrap_or_default();
         let is_archive = doubts.iter().any(|doubt| matches!(doubt, Doubt::Archive(_)));
         let standing = Standing::of(board.open_causes(copy, topic), is_archive);
+        let claims = self.open_claims(topic, &course.topic, &standing).await?;
         doubts.extend(standing.doubts);
         doubts
             .extend((last.upkeep.is_rewound && !doubts.contains(&Doubt::Rewound)).then_some(Doubt::Rewound));
@@ -434,7 +438,9 @@ impl<'a> CopyKeeper<'a> {
         let (topic_id, partitions) = (found.id.to_string(), found.partitions.len());
 
         let scope = Scope {
-            may_lack_claims: standing.may_lack_claims,
+            claims,
+            may_lack_claims: standing.may_lack_claims
+                || (standing.has_stale_claims && claims == ClaimStore::Open),
             may_be_empty: standing.may_be_empty,
             topic: topic.into(),
             writer: writer.clone(),
@@ -446,6 +452,23 @@ impl<'a> CopyKeeper<'a> {
             Target { topics, topic_id, partitions, routed: course.topic, table, writer, former_writers },
             scope,
         ))
+    }
+
+    /// Drops the claims that prove nothing, or records that they will not after this work.
+    async fn open_claims(&self, topic: &str, routed: &str, standing: &Standing) -> Result<ClaimStore> {
+        let store = copies(&mut *self.task.lock().await)?.open_claims(routed).await.map_err(not_skipped)?;
+
+        if store == ClaimStore::Open && standing.has_stale_claims {
+            copies(&mut *self.task.lock().await)?.forget_claims(routed).await.map_err(not_skipped)?;
+        } else if store == ClaimStore::Closed && !standing.has_stale_claims {
+            self.resolved.context.remarks.suspect(
+                topic,
+                DriftKind::ClosedClaims,
+                ClaimStore::CLOSED.to_owned(),
+            );
+            super::store_of_sink(self.run, true).await?;
+        }
+        Ok(store)
     }
 
     /// Returns `topic`, and the other topics that the sink writes to the same table.

@@ -16,8 +16,8 @@ use crate::{
     worker::Resolved,
 };
 use klamm_connect_api::{
-    Copies, CopyTable, Depth, Error, Lookup, MemoryShare, Offsets, Origin, Page, Result, RowId, SinkRecord,
-    SinkTask, StoredRow, async_trait,
+    ClaimPage, Copies, CopyTable, Depth, Error, Lookup, MemoryShare, Offsets, Origin, Page, Result, RowId,
+    SinkRecord, SinkTask, StoredRow, async_trait,
     ranges::{KeyFilter, KeyRange, RangeHash},
     writer_name,
 };
@@ -361,10 +361,16 @@ impl Site for TaskSite<'_> {
         })
     }
 
-    async fn read_claims(&mut self, after: Option<&str>) -> Result<Page<u64>> {
+    async fn read_claims(&mut self, after: Option<&str>) -> Result<ClaimPage> {
         let writer = self.target.writer_name();
         patiently!(self.patience()?, {
             copies(&mut *self.task.lock().await)?.read_claims(&self.target.routed, &writer, after).await
+        })
+    }
+
+    async fn release_claims(&mut self, page: &ClaimPage) -> Result<()> {
+        patiently!(self.patience()?, {
+            copies(&mut *self.task.lock().await)?.release_claims(&self.target.routed, page).await
         })
     }
 

@@ -119,7 +119,7 @@ impl<'a> Upkeeper<'a> {
                 BTreeSet::from_iter(drifted.chain(self.feeds.get(topic).into_iter().flatten()).cloned());
 
             for copy in tables.iter().map(|table| table.in_sink(sink)) {
-                let causes = board.open_causes(&copy, topic).filter(|cause| cause.kind != DriftKind::Archive);
+                let causes = board.open_causes(&copy, topic).filter(|cause| cause.kind.calls_for_repair());
                 let causes = Vec::from_iter(causes.cloned());
                 if self.is_due(&board, &copy, &causes) && !in_resync.contains(&copy) {
                     due.push((self.schedules[&copy].first_ms, copy, topic, causes));

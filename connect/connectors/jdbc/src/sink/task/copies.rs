@@ -3,11 +3,18 @@
 use super::Task;
 use crate::{
     database::{Dialect, Failure},
-    sink::{claims::Entry, copy::KeyedTable, keys, lookup::Finder, names::find_table, table::Table},
+    sink::{
+        claims::{self, Entry},
+        copy::KeyedTable,
+        keys,
+        lookup::Finder,
+        names::find_table,
+        table::Table,
+    },
 };
 use klamm_connect_api::{
-    Copies, CopyTable, Depth, Error, Lookup, Page, Result, RowId, SinkRecord, SinkTask, StoredRow, Tolerance,
-    async_trait,
+    ClaimPage, ClaimStore, Copies, CopyTable, Depth, Error, Lookup, Page, Result, RowId, SinkRecord,
+    SinkTask, StoredRow, Tolerance, async_trait,
     ranges::{KeyRange, RangeHash},
 };
 use klamm_connect_core::{DataError, common, distortion};
@@ -128,6 +135,17 @@ impl Copies for Task {
         Ok(self.refused.drain(..).map(|rejected| rejected.reason).collect())
     }
 
+    async fn open_claims(&mut self, topic: &str) -> Result<ClaimStore> {
+        let work = async {
+            let connection = self.database.connection().await?;
+            let (table, _) = find_table(&self.settings, connection, topic).await?;
+            self.claims.retry(&table);
+            self.claims.prepare(connection, &self.settings, &table, &[]).await
+        };
+        let outcome = work.await;
+        self.settle(outcome)
+    }
+
     async fn claim(&mut self, topic: &str, writer: &str, key_hashes: Vec<u64>) -> Result<()> {
         let work = async {
             let table = self.require_copy(topic).await?.name;
@@ -143,11 +161,31 @@ impl Copies for Task {
         self.settle(outcome)
     }
 
-    async fn read_claims(&mut self, topic: &str, writer: &str, after: Option<&str>) -> Result<Page<u64>> {
+    async fn read_claims(&mut self, topic: &str, writer: &str, after: Option<&str>) -> Result<ClaimPage> {
         let work = async {
             let connection = self.database.connection().await?;
             let (table, _) = find_table(&self.settings, connection, topic).await?;
-            self.claims.read(connection, &self.settings, &table, writer, after).await
+            claims::read(connection, &table, writer, after).await
+        };
+        let outcome = work.await;
+        self.settle(outcome)
+    }
+
+    async fn release_claims(&mut self, topic: &str, page: &ClaimPage) -> Result<()> {
+        let work = async {
+            let connection = self.database.connection().await?;
+            let (table, _) = find_table(&self.settings, connection, topic).await?;
+            claims::release(connection, &table, page).await
+        };
+        let outcome = work.await;
+        self.settle(outcome)
+    }
+
+    async fn forget_claims(&mut self, topic: &str) -> Result<()> {
+        let work = async {
+            let connection = self.database.connection().await?;
+            let (table, _) = find_table(&self.settings, connection, topic).await?;
+            claims::forget(connection, &table).await
         };
         let outcome = work.await;
         self.settle(outcome)
@@ -157,6 +195,7 @@ impl Copies for Task {
         let work = async {
             let Some(copy) = self.find_copy(topic).await? else { return Ok(()) };
             self.misfits.forget_gaps(&copy.name.name);
+            self.claims.retry(&copy.name);
             self.planner.confirm(self.database.connection().await?, topic).await
         };
         let outcome = work.await;

@@ -36,6 +36,8 @@ pub struct Standing {
     pub may_be_empty: bool,
     /// Rows may be older than the copy's claims, or have had another key or topic. So all are read and claimed.
     pub may_lack_claims: bool,
+    /// The claims prove nothing.
+    pub has_stale_claims: bool,
 }
 
 impl Standing {
@@ -49,6 +51,7 @@ impl Standing {
             match kind {
                 DriftKind::Schema | DriftKind::Values => {}
                 DriftKind::Archive if is_archive => {}
+                DriftKind::ClosedClaims => standing.has_stale_claims = true,
                 DriftKind::Gap | DriftKind::Fork => standing.explains_extra_rows = true,
                 DriftKind::Removal | DriftKind::Cascade => {
                     standing.explains_extra_rows = true;

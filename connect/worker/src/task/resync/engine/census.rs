@@ -12,7 +12,7 @@ use super::{
 };
 use crate::bugs::Bug;
 use klamm_connect_api::{
-    Depth, Error, Lookup, Offsets, Result, RowId, SinkRecord, StoredRow,
+    ClaimStore, Depth, Error, Lookup, Offsets, Result, RowId, SinkRecord, StoredRow,
     ranges::{KeyFilter, KeyRange},
 };
 use klamm_connect_core::Value;
@@ -43,10 +43,8 @@ pub struct Census<'a> {
     history: History,
     /// The key hashes of the unconfirmed rows that the source has had.
     claimed: Fingerprints,
-    /// Then a record is no proof, because its row may have gone in a `TRUNCATE`, and another writer has the key now.
-    keeps_claims: bool,
-    /// The copy should have claims, and the source has none.
-    lacks_claims: bool,
+    /// The source has a claim, for whatever row.
+    has_claims: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -71,13 +69,17 @@ pub struct Surplus {
 }
 
 /// The rest of a scan.
-struct Scan<'a> {
+pub struct Scan<'a> {
     ranges: &'a [KeyRange],
     cursor: Option<String>,
 }
 
-impl Scan<'_> {
-    async fn next(&mut self, site: &mut dyn Site) -> Result<Option<Vec<StoredRow>>> {
+impl<'a> Scan<'a> {
+    pub fn new(ranges: &'a [KeyRange]) -> Self {
+        Self { ranges, cursor: None }
+    }
+
+    pub async fn next(&mut self, site: &mut dyn Site) -> Result<Option<Vec<StoredRow>>> {
         let [range, later @ ..] = self.ranges else { return Ok(None) };
         let page = site.scan(range, self.cursor.as_deref()).await?;
 
@@ -110,8 +112,7 @@ impl<'a> Census<'a> {
             is_shared: scope.doubts.contains(&Doubt::OtherWriters),
             history: History::default(),
             claimed: Fingerprints::default(),
-            keeps_claims: false,
-            lacks_claims: false,
+            has_claims: false,
         }
     }
 
@@ -154,7 +155,8 @@ impl<'a> Census<'a> {
         }
         if surplus.has_unknown {
             doubts.push(Doubt::UnknownRows);
-            doubts.extend(self.lacks_claims.then_some(Doubt::NoClaims));
+            let needs_claims = self.scope.claims != ClaimStore::Needless && !self.scope.is_archive();
+            doubts.extend((needs_claims && !self.has_claims).then_some(Doubt::NoClaims));
         }
         doubts.extend(surplus.has_former.then_some(Doubt::FormerWriter));
         doubts.extend((surplus.archived > 0).then_some(Doubt::ArchivedRows));
@@ -259,12 +261,16 @@ impl<'a> Census<'a> {
 
     /// In a table that others are known to write to, not even consent makes an unknown row the source's.
     fn author_of(&self, row: &StoredRow) -> Author {
+        // The record's row may have gone in a `TRUNCATE`, and another writer has the key now. Claims would show that.
+        let has_record =
+            self.scope.claims != ClaimStore::Open && self.history.has_written(Author::Source, &row.id);
+
         if self.is_foreign(row) {
             Author::Other
         } else if self.is_former(row) {
             Author::Former
         } else if row.writer.is_some()
-            || (self.history.has_written(Author::Source, &row.id) && !self.keeps_claims)
+            || has_record
             || row.key_hashes.iter().any(|hash| self.claimed.contains(hash))
             || Bug::ClaimAllRows.is_active()
         {
@@ -286,7 +292,7 @@ impl<'a> Census<'a> {
         debug_assert!(!doomed.contains(&Author::Other));
         let mut surplus = Surplus::default();
         let mut candidates = Vec::new();
-        let mut scan = Scan { ranges, cursor: None };
+        let mut scan = Scan::new(ranges);
 
         while let Some(rows) = scan.next(site).await? {
             let (confirmed, rows): (Vec<_>, _) =
@@ -312,7 +318,7 @@ impl<'a> Census<'a> {
 
                 if doomed.is_empty() && !self.has_read_history && rows.iter().any(|row| row.writer.is_none())
                 {
-                    if rows.iter().any(|row| !row.key_hashes.is_empty()) {
+                    if self.scope.claims == ClaimStore::Open {
                         self.read_claims(site, ranges).await?;
                     }
                     self.read(site, between(&Offsets::new(), &self.from), Stretch::History).await?;
@@ -329,23 +335,21 @@ impl<'a> Census<'a> {
     /// Keeps only the claims of unconfirmed rows, which are usually few.
     async fn read_claims(&mut self, site: &mut dyn Site, ranges: &[KeyRange]) -> Result<()> {
         let mut unconfirmed = Fingerprints::default();
-        let mut scan = Scan { ranges, cursor: None };
+        let mut scan = Scan::new(ranges);
         while let Some(rows) = scan.next(site).await? {
             let rows = rows.iter().filter(|row| !self.confirmed.contains(&row.id));
             rows.flat_map(|row| &row.key_hashes).for_each(|hash| unconfirmed.insert(hash));
             self.check_rows(unconfirmed.count())?;
         }
 
-        self.lacks_claims = !self.scope.is_archive();
         let mut cursor = None;
         loop {
             let page = site.read_claims(cursor.as_deref()).await?;
-            page.rows
+            page.key_hashes
                 .iter()
                 .filter(|hash| unconfirmed.contains(hash))
                 .for_each(|hash| self.claimed.insert(hash));
-            self.keeps_claims |= page.next.is_some();
-            self.lacks_claims &= page.rows.is_empty();
+            self.has_claims |= !page.key_hashes.is_empty();
             cursor = page.next;
             if cursor.is_none() {
                 return self.check_memory();

@@ -3,6 +3,7 @@
 
 mod causes;
 mod census;
+mod claims;
 mod consent;
 mod fingerprints;
 mod history;
@@ -15,6 +16,7 @@ mod sweep;
 mod verify;
 
 pub use causes::{Cause, Standing};
+pub use claims::release_orphaned_claims;
 pub use consent::{Consent, Doubt};
 pub use repair::{Mandate, repair};
 pub use schedule::{Cost, Schedule};
@@ -22,7 +24,8 @@ pub use sweep::{Proof, sweep_stale_rows};
 pub use verify::verify;
 
 use klamm_connect_api::{
-    Depth, Error, Lookup, Offsets, Page, Result, RowId, SinkRecord, StoredRow, TopicPartition, async_trait,
+    ClaimPage, ClaimStore, Depth, DriftKind, Error, Lookup, Offsets, Page, Result, RowId, SinkRecord,
+    StoredRow, TopicPartition, async_trait,
     ranges::{KeyFilter, KeyRange, RangeHash},
 };
 use klamm_connect_core::DataError;
@@ -53,6 +56,7 @@ pub struct Scope {
     pub former_writers: BTreeSet<String>,
     /// Those that the settings and earlier resyncs give.
     pub doubts: Vec<Doubt>,
+    pub claims: ClaimStore,
     /// See [`Standing::may_lack_claims`].
     pub may_lack_claims: bool,
     /// See [`Standing::may_be_empty`].
@@ -64,6 +68,15 @@ pub struct Scope {
 impl Scope {
     pub fn is_archive(&self) -> bool {
         self.doubts.iter().any(|doubt| matches!(doubt, Doubt::Archive(_)))
+    }
+
+    /// False for a cause that still holds after a complete comparison.
+    pub fn serves(&self, cause: &Cause) -> bool {
+        match cause.kind {
+            DriftKind::Archive => !self.is_archive(),
+            DriftKind::ClosedClaims => self.claims == ClaimStore::Open,
+            _ => true,
+        }
     }
 }
 
@@ -105,7 +118,8 @@ pub trait Site: Send {
     async fn lock(&mut self, rows: &[RowId]) -> Result<Vec<RowId>>;
     async fn delete(&mut self, rows: &[RowId]) -> Result<()>;
     async fn claim(&mut self, key_hashes: Vec<u64>) -> Result<()>;
-    async fn read_claims(&mut self, after: Option<&str>) -> Result<Page<u64>>;
+    async fn read_claims(&mut self, after: Option<&str>) -> Result<ClaimPage>;
+    async fn release_claims(&mut self, page: &ClaimPage) -> Result<()>;
     async fn stage(&mut self, records: Vec<SinkRecord>) -> Result<()>;
     async fn finish(&mut self, is_wanted: bool) -> Result<Vec<DataError>>;
 }

@@ -247,11 +247,16 @@ impl Site for Handle<'_> {
         Ok(())
     }
 
-    async fn read_claims(&mut self, after: Option<&str>) -> Result<Page<u64>> {
-        let rows = Vec::from_iter(
+    async fn read_claims(&mut self, after: Option<&str>) -> Result<ClaimPage> {
+        let key_hashes = Vec::from_iter(
             self.call()?.claims.range(first_after(after)..).take(10).map(|key| u64::from(*key)),
         );
-        Ok(Page { next: rows.last().map(u64::to_string), rows })
+        Ok(ClaimPage { next: key_hashes.last().map(u64::to_string), key_hashes, version: 0 })
+    }
+
+    async fn release_claims(&mut self, page: &ClaimPage) -> Result<()> {
+        self.call()?.claims.retain(|key| !page.key_hashes.contains(&u64::from(*key)));
+        Ok(())
     }
 
     async fn stage(&mut self, records: Vec<SinkRecord>) -> Result<()> {
@@ -362,6 +367,7 @@ fn scope() -> Scope {
         writer: None,
         former_writers: BTreeSet::new(),
         doubts: Vec::new(),
+        claims: ClaimStore::Missing,
         may_lack_claims: false,
         may_be_empty: false,
         rows_max: 1000,
@@ -494,11 +500,36 @@ async fn check_repair(seed: u64) -> Result<()> {
     require(world.copy == world.table, "the copy equals its table")
 }
 
+/// A person deletes a row from the copy, the source loses it too, and an application takes its key.
+async fn check_reused_key(seed: u64) -> Result<()> {
+    let mut world = World { standing: standing(&[DriftKind::Cascade]), ..World::new(seed) };
+    world.claims.extend(world.copy.keys());
+    world.copy.remove(&50);
+    world.table.remove(&50);
+
+    // The small limit takes several scans.
+    let world = Mutex::new(world);
+    let scope = Scope { claims: ClaimStore::Open, ..scope() };
+    release_orphaned_claims(
+        &mut Handle(&world),
+        &Scope { claims: scope.claims, rows_max: 60, ..self::scope() },
+    )
+    .await?;
+    require(world.lock().claims.contains(&51), "a row keeps its claim")?;
+
+    world.lock().copy.insert(50, 0);
+    repair_through_kills(&world, &scope, None).await?;
+    require(world.lock().copy.contains_key(&50), "the row of an application stays")
+}
+
 async fn first_failure() -> Option<(u64, Error)> {
     let seeds = std::env::var("KLAMM_WORKER_SEEDS").map_or(400, |seeds| seeds.parse().unwrap());
     for seed in 0..seeds {
-        if let Err(error) =
-            check_resync(seed).await.and(check_verify(seed).await).and(check_repair(seed).await)
+        if let Err(error) = check_resync(seed)
+            .await
+            .and(check_verify(seed).await)
+            .and(check_repair(seed).await)
+            .and(check_reused_key(seed).await)
         {
             return Some((seed, error));
         }
@@ -524,6 +555,7 @@ async fn the_simulation_catches_each_seeded_bug() {
         WriteWithoutLastLook,
         RepairBeforeOlderRecords,
         SweepHashedRanges,
+        KeepOrphanedClaims,
     ] {
         ACTIVE.set(Some(bug));
         let failure = first_failure().await;
@@ -557,7 +589,8 @@ async fn a_repair_deletes_unasked_only_what_the_log_explains() {
         world.claims.extend(world.copy.keys().filter(|_| has_claims));
 
         let before = world.copy[&51];
-        let (world, scope) = (Mutex::new(world), scope());
+        let claims = if has_claims { ClaimStore::Open } else { ClaimStore::Missing };
+        let (world, scope) = (Mutex::new(world), Scope { claims, ..scope() });
         let report = repair_through_kills(&world, &scope, None).await.unwrap();
 
         let copy = world.lock().copy.clone();
@@ -589,7 +622,7 @@ async fn a_comparison_claims_only_the_rows_that_the_source_has() {
         world.partitions.iter_mut().for_each(|partition| partition.start = partition.committed);
         world.table.remove(&50);
         let world = Mutex::new(world);
-        repair_through_kills(&world, &scope(), None).await.unwrap();
+        repair_through_kills(&world, &Scope { claims: ClaimStore::Open, ..scope() }, None).await.unwrap();
 
         let copy = world.into_inner().copy;
         assert_eq!([50, STRANGER].map(|key| copy.contains_key(&key)), [has_stranger; 2], "seed {seed}");
