@@ -2,6 +2,7 @@
 
 use crate::{
     client_tls::connector,
+    msk_iam::MskIam,
     session::{Options, parse_login, parse_mechanism},
 };
 use klamm_client::{Login, TlsConnector};
@@ -58,6 +59,10 @@ pub fn follow_password(
 }
 
 fn login(pairs: &BTreeMap<String, String>) -> Result<Login, String> {
+    if let Some(iam) = MskIam::of(pairs) {
+        return iam.map(Login::new);
+    }
+
     let name = pairs.get("sasl.mechanism").map_or("GSSAPI", String::as_str).trim();
     let mechanism = parse_mechanism("sasl.mechanism", name)?;
     parse_login(mechanism, Options::Client(pairs))

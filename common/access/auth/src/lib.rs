@@ -6,6 +6,7 @@
 
 mod client_settings;
 pub mod client_tls;
+mod msk_iam;
 pub mod providers;
 pub mod registry_login;
 pub mod session;

@@ -1,6 +1,11 @@
 //! Amazon's Signature Version 4 for other services than S3.
 
 use crate::{Options, cloud, errors, options::REGIONS, profile};
+use aws_credential_types::Credentials;
+use aws_sigv4::{
+    http_request::{SignableBody, SignableRequest, SignatureLocation, SigningSettings},
+    sign::v4::SigningParams,
+};
 use bytes::Bytes;
 use klamm_http::{
     Method,
@@ -13,6 +18,7 @@ use object_store::{
     aws::{AmazonS3Builder, AwsAuthorizer, AwsCredentialProvider},
     client::HttpRequest,
 };
+use std::time::{Duration, SystemTime};
 
 /// Finds and renews its keys as a bucket does: from variables, a profile, or the role of the pod or machine.
 pub struct Signer {
@@ -67,6 +73,37 @@ impl Signer {
             .try_authorize(&mut request, None)
             .map_err(refused)?;
         Ok(request.into_parts().0.headers)
+    }
+
+    #[must_use]
+    pub fn region(&self) -> &str {
+        &self.region
+    }
+
+    /// Adds the signature of a GET to the query of `url`. object_store does that only for S3.
+    pub async fn presign(
+        &self,
+        mut url: Url,
+        now: SystemTime,
+        lifetime: Duration,
+    ) -> Result<Url, ObjectError> {
+        let keys = self.keys.get_credential().await;
+        let keys = keys.map_err(|error| errors::classify("the keys of AWS", &error))?;
+        let identity =
+            Credentials::new(&keys.key_id, &keys.secret_key, keys.token.clone(), None, "klamm").into();
+
+        let mut settings = SigningSettings::default();
+        settings.signature_location = SignatureLocation::QueryParams;
+        settings.expires_in = Some(lifetime);
+        let parameters =
+            SigningParams::builder().identity(&identity).region(&self.region).name(&self.service);
+        let parameters = parameters.time(now).settings(settings).build().map_err(refused)?.into();
+
+        let request = SignableRequest::new("GET", url.as_str(), std::iter::empty(), SignableBody::Bytes(&[]));
+        let signed =
+            aws_sigv4::http_request::sign(request.map_err(refused)?, &parameters).map_err(refused)?;
+        url.query_pairs_mut().extend_pairs(signed.output().params());
+        Ok(url)
     }
 }
 
