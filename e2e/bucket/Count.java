@@ -1,3 +1,5 @@
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.util.Map;
 import java.util.Properties;
 import org.apache.kafka.common.serialization.Serdes;
@@ -9,10 +11,10 @@ import org.apache.kafka.streams.kstream.Produced;
 
 /**
  * Counts the values of `words` exactly once, through a repartition topic.
- * Arguments: brokers, folder for the state, replication factor.
+ * Arguments: brokers, folder for the state, replication factor, and optionally a file with further settings.
  */
 public class Count {
-    public static void main(String[] arguments) {
+    public static void main(String[] arguments) throws Exception {
         var text = Serdes.String();
         var topology = new StreamsBuilder();
         topology.stream("words", Consumed.with(text, text))
@@ -33,6 +35,9 @@ public class Count {
             "statestore.cache.max.bytes", 0,
             "repartition.purge.interval.ms", 2000,
             "session.timeout.ms", 10000));
+        if (arguments.length > 3) {
+            settings.load(Files.newBufferedReader(Path.of(arguments[3])));
+        }
         var streams = new KafkaStreams(topology.build(), settings);
         Runtime.getRuntime().addShutdownHook(new Thread(streams::close));
         streams.start();

@@ -4,7 +4,7 @@ import subprocess
 
 from harness.klamm import Cluster, klamm, write_properties
 from harness.processes import ports
-from standbys import standby_of
+from standbys import command, standby_of
 
 SCRAM = "org.apache.kafka.common.security.scram.ScramLoginModule required"
 PASSWORD = "right-password"
@@ -45,9 +45,10 @@ class SecuredKafka(Cluster):
         self.start()
         self.run("users", "set", "dr", "--password-file", "-", stdin=PASSWORD)
         self.allow("--topic", "Read", "Describe", "DescribeConfigs")
-        self.allow("--group", "Describe")
+        self.allow("--group", "Describe", "DescribeConfigs")
         self.allow("--transactional-id", "Describe")
         self.run("acls", "add", "--allow-principal", "dr", "--cluster", "--operation=Describe")
+        self.run("acls", "add", "--allow-principal", "dr", "--cluster", "--operation=DescribeConfigs")
 
     def run(self, *words, **options):
         klamm(*words, "-b", self.bootstrap, "--timeout=120", **options)
@@ -67,3 +68,7 @@ class SecuredKafka(Cluster):
             "klamm.standby.accept.open": "true",
         }
         return standby_of(self, folder, settings=own | (settings or {}))
+
+    def promote(self, standby, *patterns):
+        """Kafka does not reveal the password of `dr`, which the standby does not need."""
+        return command(standby, "promote", *patterns, "--accept-differences")

@@ -92,7 +92,7 @@ def test_kafka_streams_moves_from_kafka(tmp_path):
     with running(write_words, source, written):
         wait_for_counts(count, source, 500)
         count.kill()
-    command(standby, "promote")
+    source.promote(standby)
     assert 0 < counts(standby).total() == counts(source).total() < len(written)
     source.kill()
 
@@ -149,7 +149,7 @@ def test_spark_continues_its_checkpoint_after_a_promotion_and_a_failover(tmp_pat
         assert spark(source, topic) == [*range(10)]
         produce(source, topic, range(10, 20))
 
-    command(standby, "promote", "planned")
+    source.promote(standby, "planned")
     produce(standby, "planned", range(20, 30))
     assert spark(standby, "planned") == [*range(30)]
 

@@ -210,7 +210,8 @@ def test_enlarged_recreated_and_purged_topics(source, tmp_path):
 
     eventually("the doctor reports it", is_reported)
 
-    klamm("topics", "delete", "recreated", "-b", standby.bootstrap)
+    [saved] = command(standby, "rejoin", "--execute")["cut_topics"]
+    assert values(standby, saved) == [b"old"] * 10
     wait_until_equal(source, standby, "recreated")
     eventually("its offset follows", lambda: committed(standby, "app").get(("recreated", 0)) == (15, ""))
     assert problems(standby) == ""

@@ -140,7 +140,7 @@ def test_a_far_source_changes_while_both_clusters_restart(tmp_path, far_ports):
         wait_for_problem(standby, "recreated was recreated in the source")
         eventually("the other offsets pass", lambda: committed(standby, "app") == {("tiered", 0): (100, "")})
         assert values(standby, "recreated") == [b"old"] * 10
-        klamm("topics", "delete", "recreated", "-b", standby.bootstrap)
+        command(standby, "rejoin", "--execute")
 
         assert command(standby, "promote")["role"] == "promoted"
         assert problems(standby) == ""

@@ -121,7 +121,7 @@ def test_hidden_groups_are_a_problem_and_keep_their_copies(tmp_path):
 
     source.run("acls", "remove", "--allow-principal", "dr", "--group", "*", "--operation=Describe")
     wait_for_problem(standby, "may not describe all groups")
-    eventually("the group is named", lambda: "billing is not copied" in str(command(standby, "status")["notes"]))
+    eventually("the group is named", lambda: "billing is not copied" in str(command(standby, "status")["differences"]))
     assert offsets(standby, "billing") == {"orders": 60}
 
     def allow(group):
@@ -135,7 +135,7 @@ def test_hidden_groups_are_a_problem_and_keep_their_copies(tmp_path):
     eventually("the problem ends", lambda: problems(standby) == "")
 
 
-def test_hidden_topics_and_acls_are_problems(tmp_path):
+def test_hidden_topics_and_acls_need_consent(tmp_path):
     source = SecuredKafka(tmp_path / "source")
     fill(source, "orders", "hidden")
     commit(source, "billing", "orders", 60)
@@ -150,9 +150,11 @@ def test_hidden_topics_and_acls_are_problems(tmp_path):
     # The first round has also asked for the users, which this principal may not list.
     commit(source, "billing", "orders", 61)
     eventually("no request hangs", lambda: offsets(standby, "billing") == {"orders": 61}, seconds=20)
-    wait_for_problem(standby, "cannot tell which users and ACLs")
+    assert "does not show its ACLs" in str(command(standby, "status")["differences"])
     wait_for_problem(standby, "may not describe all topics")
     wait_until_refused(standby, "may not describe all topics")
 
     source.run("acls", "add", "--allow-principal", "dr", "--topic", "klamm-standby", "--operation=Describe")
-    assert [topic["name"] for topic in command(standby, "promote")["topics"]] == ["orders"]
+    eventually("the problem ends", lambda: problems(standby) == "")
+    wait_until_refused(standby, "does not show its ACLs")
+    assert [topic["name"] for topic in source.promote(standby)["topics"]] == ["orders"]

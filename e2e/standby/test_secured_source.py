@@ -1,7 +1,7 @@
 """Sources with TLS and authentication."""
 
 import pytest
-from harness.klamm import Cluster, write_properties
+from harness.klamm import Cluster, klamm, write_properties
 from harness.processes import eventually, ports
 from identity_providers import SECRET, MockProvider
 from secured_kafka import PASSWORD, SMALL_JVM, SecuredKafka, keystore
@@ -24,7 +24,11 @@ def test_a_standby_of_kafka_only_reads_and_describes(tmp_path):
     wait_until_equal(source, standby, "orders")
     eventually("the offset is copied", lambda: committed(standby, "app") == {("orders", 0): (4, "")})
     eventually("the user is named", lambda: command(standby, "status")["missing_principals"] == ["User:dr"])
-    assert command(standby, "promote")["role"] == "promoted"
+
+    refused = klamm("standby", "promote", "--dry-run", "-b", standby.bootstrap, check=False)
+    assert refused.returncode == 1 and "User:dr has no password here" in refused.stdout
+    assert len(command(standby, "status")["differences"]) == 1
+    assert source.promote(standby)["role"] == "promoted"
 
 
 @pytest.mark.parametrize("protocol", ["SSL", "SASL_SSL"])

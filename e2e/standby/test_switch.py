@@ -158,8 +158,9 @@ def test_a_former_primary_keeps_the_records_that_only_it_has(tmp_path):
     wait_until_equal(east, west, "quiet")
     assert values(west, "orders") == [b"common", b"only in the west", b"only in the west"]
 
-    klamm("topics", "delete", "orders", "-b", west.bootstrap)
+    [saved] = command(west, "rejoin", "--execute")["cut_topics"]
     wait_until_equal(east, west, "orders")
+    assert values(west, saved) == [b"only in the west"] * 2
 
 
 def test_a_promotion_waits_for_a_topic_whose_name_is_taken(tmp_path):

@@ -8,6 +8,9 @@
 //!    position for which it was fetched. Both are checked on the log thread, so no append comes after a report that
 //!    the log is frozen.
 //! 3. It is appended only when all earlier ones are committed, so that the followers keep up.
+//!
+//! A rejoin removes committed records. Each replica does that by itself, before it takes a role in a later leader
+//! epoch. So a log with a later epoch has been cut, and no election brings the records back.
 
 use super::{Partition, ProduceError, Shard, partition::QueuedBatch, watch::PartitionEvent};
 use crate::mutants;
@@ -47,6 +50,9 @@ pub struct MirrorAppend {
 pub struct MirrorLog {
     pub id: TopicIdPartition,
     pub epoch: LeaderEpoch,
+    pub start: Offset,
+    /// The records before it are only in the bucket.
+    pub local_start: Offset,
     pub committed: Offset,
     pub stable: Offset,
     pub end: Offset,
@@ -60,6 +66,29 @@ impl Partition {
     /// Returns true if the log must have no batch of this cluster.
     pub(super) fn is_mirror(&self) -> bool {
         !matches!(self.log.config().mirroring, Mirroring::Off | Mirroring::Demoted)
+    }
+
+    /// Precedes each role. `epoch` is that of the role.
+    pub(super) fn apply_cut(&mut self, now: Now, epoch: LeaderEpoch) {
+        let Some(cut) = self.log.config().cut.filter(|cut| epoch > cut.epoch) else { return };
+        let is_uncut = self.log.epochs().latest().is_some_and(|latest| latest.epoch <= cut.epoch);
+        if !is_uncut || self.log.end() <= cut.from {
+            return;
+        }
+
+        self.apply_event(now, Event::Follow { epoch, leader: None });
+        self.execute_effects(now);
+        self.reject_waiting();
+
+        // A replica that has the fork only in the bucket begins again like a new one.
+        let removal = if cut.from < self.log.start() {
+            self.log.truncate_fully(self.log.earliest().min(cut.from), now)
+        } else {
+            self.log.truncate_to(cut.from, now)
+        };
+        self.finish_truncation(now, removal);
+        self.execute_effects(now);
+        self.acknowledged_end = self.acknowledged_end.min(self.log.end());
     }
 
     /// Answers a batch that must not be appended. Returns false for any other.
@@ -223,6 +252,8 @@ impl Shard {
             logs.push(MirrorLog {
                 id: partition.id,
                 epoch: partition.epoch(),
+                start: log.earliest(),
+                local_start: log.start(),
                 committed: log.high_watermark(),
                 stable: log.last_stable_offset(),
                 end: log.end(),

@@ -324,8 +324,11 @@ impl Partition {
         if fetch.offset < self.log.start() && fetch.offset >= self.log.earliest() {
             return match item.client {
                 FetchClient::Follower(_) => Err(ErrorCode::OffsetMovedToTieredStorage),
-                FetchClient::Peer => Err(ErrorCode::OffsetOutOfRange),
-                FetchClient::LeaderOnlyConsumer | FetchClient::Consumer { .. } => {
+                // The peer of a frozen log may be saving its records for a rejoin.
+                FetchClient::Peer if self.log.config().mirroring != klamm_log::Mirroring::Frozen => {
+                    Err(ErrorCode::OffsetOutOfRange)
+                }
+                FetchClient::Peer | FetchClient::LeaderOnlyConsumer | FetchClient::Consumer { .. } => {
                     let (archived, consumed) =
                         (self.archived().map(Box::new), Some((Arc::clone(&self.counters), 0)));
                     Ok(ReadResult { archived, consumed, ..nothing })

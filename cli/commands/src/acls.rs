@@ -253,7 +253,9 @@ impl Selection {
                 if resource_type == ResourceType::Cluster { PatternType::Literal } else { of_names };
             for operation in self.operations(resource_type) {
                 let supported = klamm_security::acl::supported_operations(resource_type);
-                if operation != Operation::All && !supported.contains(&operation) {
+                // Only Klamm has this one: it lets a standby copy the SCRAM users.
+                let is_own = (resource_type, operation) == (ResourceType::Cluster, Operation::Read);
+                if operation != Operation::All && !is_own && !supported.contains(&operation) {
                     bail!("a resource of the type {resource_type:?} has no operation {operation:?}");
                 }
                 for (permission, principal) in self.principals() {

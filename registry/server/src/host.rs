@@ -44,6 +44,9 @@ pub trait Host: Accounts + Send + 'static {
     /// Returns `None` if the topic does not exist.
     fn leader(&self) -> Option<Leader>;
 
+    /// The same for each topic in which a rejoin has saved `_schemas`, with the id of that rejoin.
+    fn leaders_of_cuts(&self) -> Vec<(u64, Leader)>;
+
     /// Returns true if the topic's `cleanup.policy` deletes no record that counts.
     fn keeps_records(&self) -> bool;
 

@@ -4,6 +4,7 @@
 //! writes. `docs/internals/registry.md` explains why no id is given twice.
 
 mod contract;
+mod cuts;
 mod host;
 mod http;
 mod login;
@@ -19,7 +20,8 @@ pub use http::Frontend;
 pub use klamm_registry_core::Code;
 pub use requests::refuse;
 
-use klamm_types::Mono;
+use klamm_registry_core::Store;
+use klamm_types::{Mono, TopicId};
 use klamm_world::World;
 use parking_lot::RwLock;
 use prometheus_client::metrics::{counter::Counter, gauge::Gauge};
@@ -48,6 +50,8 @@ pub struct State {
     /// Limits the threads that parse and compare schemas.
     workers: Arc<Semaphore>,
     peers: peers::Pool,
+    /// The last state that was read for the records of a cut.
+    cut: Mutex<Option<(TopicId, Arc<Store>)>>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -74,6 +78,7 @@ impl State {
             round_done: Mutex::default(),
             writing: Mutex::default(),
             peers: peers::Pool::default(),
+            cut: Mutex::default(),
         }
     }
 }

@@ -85,6 +85,13 @@ impl Registry {
         self.while_leading(leader, self.call(leader, "WRITE", body.into())).await
     }
 
+    /// `topic` is the id of `_schemas`, or of a saved one.
+    fn leader_of(&self, topic: &str) -> Option<Leader> {
+        let has_id = |leader: &Leader| leader.topic.to_string() == topic;
+        let of_cut = || self.host.leaders_of_cuts().into_iter().map(|(_, leader)| leader).find(has_id);
+        self.host.leader().filter(has_id).or_else(of_cut)
+    }
+
     /// Ends `work` when the metadata names another leader. A frozen one would keep it waiting for the whole timeout.
     pub(crate) async fn while_leading<T>(
         &self,
@@ -93,7 +100,7 @@ impl Registry {
     ) -> Result<T, Failure> {
         let is_same = |now: Leader| (now.topic, now.id) == (leader.topic, leader.id);
         let replaced = async {
-            while self.host.leader().is_some_and(is_same) {
+            while self.leader_of(&leader.topic.to_string()).is_some_and(is_same) {
                 self.state.world.sleep(LEADER_CHECK).await;
             }
         };
@@ -151,12 +158,9 @@ impl Registry {
     }
 
     async fn serve_as_leader(&self, mut call: RegistryCall) -> Result<RegistryReply, Failure> {
-        let is_this =
-            |leader: &Leader| leader.id == self.host.id() && leader.topic.to_string() == call.target;
         let leader = self
-            .host
-            .leader()
-            .filter(is_this)
+            .leader_of(&call.target)
+            .filter(|leader| leader.id == self.host.id())
             .ok_or_else(|| Failure::of_log(ErrorCode::NotLeaderOrFollower))?;
         let reply = |offset: Offset, rest: &[u8]| RegistryReply {
             status: OK,

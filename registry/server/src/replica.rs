@@ -22,7 +22,7 @@ pub(crate) const RETRIES: Backoff = Backoff::new(Duration::from_millis(20), Dura
 pub(crate) struct Snapshot {
     pub store: Arc<Store>,
     topic: Option<TopicId>,
-    position: Position,
+    pub position: Position,
     /// The number of restores up to `position`.
     restores: usize,
     /// It has once been at the end of the log. Before, the latest version of a subject may be years old.
@@ -46,7 +46,7 @@ impl Snapshot {
     }
 
     /// Returns the number of unreadable records.
-    fn apply(&mut self, start: Offset, bytes: Bytes, restored_ends: &[Offset]) -> Result<u64, String> {
+    pub fn apply(&mut self, start: Offset, bytes: Bytes, restored_ends: &[Offset]) -> Result<u64, String> {
         let mut unreadable = 0;
         self.position.next = self.position.next.max(start);
         for batch in Batches::new(bytes) {
@@ -198,7 +198,10 @@ impl Registry {
             let _reading = self.state.reading.lock().await;
             let anew = || Snapshot { topic: Some(leader.topic), ..Snapshot::default() };
             let old = self.snapshot();
-            let (was_other_topic, position) = (old.topic != Some(leader.topic), old.position);
+            // A rejoin removes the fork of a drill, and with it the ids that were skipped for it.
+            let has_lost_fork = old.restores > self.host.restored_ends().len();
+            let (was_other_topic, position) =
+                (old.topic != Some(leader.topic) || has_lost_fork, old.position);
             let mut new = if was_other_topic { anew() } else { old };
             match self.ask_chunk(leader, new.position).await? {
                 LogChunk::Diverged => {
@@ -227,7 +230,8 @@ impl Registry {
             let has_changed = was_other_topic || new.position != position || new.restores != restores;
             if has_changed {
                 let old = self.snapshot();
-                new.is_loaded = old.is_loaded && old.topic.is_none_or(|topic| topic == leader.topic);
+                new.is_loaded =
+                    old.is_loaded && !has_lost_fork && old.topic.is_none_or(|topic| topic == leader.topic);
                 self.publish(new);
             }
             Ok(has_changed)

@@ -7,7 +7,7 @@
 //!
 //! While the leader is away, a serializer still gets what the copy has. It never gets "not found" from such a copy.
 
-use crate::{Host, Registry};
+use crate::{Host, Registry, cuts::CutRequest};
 use klamm_audit::Attempt;
 use klamm_auth::session::Client;
 use klamm_client::RegistryReply;
@@ -94,6 +94,9 @@ impl Registry {
     ) -> RegistryReply {
         let rights = ClientRights { host: Arc::clone(&self.host), client };
         let served = match Request::parse(method, target, body) {
+            _ if let Some(cut) = CutRequest::of(target) => {
+                Box::pin(self.serve_cut(cut, method, body, rights)).await
+            }
             Ok(request) => self.serve_parsed(request, rights, &mut attempt).await,
             Err(_) if method == "GET" && target == "/v1/metadata/id" => Ok(self.cluster_ids()),
             Err(error) => Err(error),
@@ -107,6 +110,28 @@ impl Registry {
             tracing::warn!(method, %reason, "a request to the registry has failed");
         }
         reply
+    }
+
+    async fn serve_cut(
+        &self,
+        cut: CutRequest,
+        method: &str,
+        body: &[u8],
+        rights: ClientRights,
+    ) -> Result<RegistryReply, Error> {
+        let request @ Request::Read(_) = Request::parse(method, &cut.target, body)? else {
+            return Err(Code::NotPermitted.because("The schemas of records that were cut can only be read."));
+        };
+
+        let store = self.store_of_cut(cut.rejoin, self.now().plus(REQUEST_MAX)).await;
+        let unavailable =
+            |reason| format!("The registry cannot read the schemas that were cut now: {reason}.");
+        let store = store.map_err(|failure| Code::Unavailable.because(unavailable(failure.reason)))?;
+
+        match self.evaluate(&Arc::new(request), store, Age::Current, &rights).await? {
+            Outcome::Answer(answer) => Ok(succeed(cut.with_own_references(answer))),
+            Outcome::Write(_) => unreachable!("the request is a query"),
+        }
     }
 
     /// The second id is the default of Confluent's registry.

@@ -23,6 +23,9 @@ use std::{sync::Arc, time::Duration};
 /// The longest time that a leader spends on a write, for a broker that may have stopped waiting.
 const WRITE_MAX: Duration = Duration::from_secs(20);
 
+const ON_STANDBY: &str = "This cluster is a standby, and gets its schemas from its source. Send the request to the \
+                          registry of the source.";
+
 impl Registry {
     /// Has a command executed by the leader. A command that may have happened is repeated only if that is harmless.
     pub(crate) async fn write(&self, command: &Command, deadline: Mono) -> RegistryReply {
@@ -56,6 +59,9 @@ impl Registry {
     async fn write_once(&self, command: &Command) -> Result<RegistryReply, Failure> {
         if self.host.leader().is_none() {
             let created = Arc::clone(&self.host).create_topic().await;
+            if created == Err(ErrorCode::PolicyViolation) {
+                return Ok(refuse(Code::NotPermitted, ON_STANDBY));
+            }
             created.map_err(|code| Failure::not_done(format!("its creation has failed with {code:?}")))?;
         }
         let leader = self.host.leader().ok_or_else(|| Failure::not_done("it was deleted"))?;
@@ -103,6 +109,7 @@ impl Registry {
                 Code::SchemaTooLarge,
                 "The records exceed max.message.bytes of the topic _schemas.",
             )),
+            Err(ErrorCode::PolicyViolation) => Ok(refuse(Code::NotPermitted, ON_STANDBY)),
             Err(code) => {
                 Err(Failure { may_be_done: code != ErrorCode::NotEnoughReplicas, ..Failure::of_log(code) })
             }

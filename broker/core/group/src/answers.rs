@@ -33,6 +33,7 @@ answers! {
     DeleteOffsets(OffsetDeleteResponse);
     RestoreOffsets(crate::UnrestoredGroups);
     CopyOffsets(crate::CopyResponse);
+    DropOwnOffsets(crate::OwnOffsets);
     Share(crate::ShareResponse);
     ConsumerHeartbeat(klamm_protocol::ConsumerGroupHeartbeatResponse);
     DescribeConsumer(klamm_protocol::consumer_group_describe_response::DescribedGroup);

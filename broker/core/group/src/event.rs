@@ -83,6 +83,8 @@ pub enum Request {
     RestoreOffsets(Arc<crate::SavedOffsets>),
     /// From the broker of a standby.
     CopyOffsets(crate::SourceOffsets),
+    /// From the broker of a cluster that rejoins, for all groups of the partition and these topics.
+    DropOwnOffsets(Arc<std::collections::BTreeSet<Str>>),
 }
 
 /// The response to the [`Request`] of the same name.
@@ -107,6 +109,7 @@ pub enum Response {
     DescribeStreams(klamm_protocol::streams_group_describe_response::DescribedGroup),
     RestoreOffsets(crate::UnrestoredGroups),
     CopyOffsets(crate::CopyResponse),
+    DropOwnOffsets(crate::OwnOffsets),
 }
 
 /// Comparable state of a group, for tests and for the invariants of the simulation.

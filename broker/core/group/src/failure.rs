@@ -48,6 +48,7 @@ impl Response {
             Response::Share(response) => response.0 = Err(refusal(error)),
             Response::RestoreOffsets(groups) => groups.0 = Err(error),
             Response::CopyOffsets(response) => response.0 = Err(error),
+            Response::DropOwnOffsets(response) => response.0 = Err(error),
             Response::List(list) => *list = Err(error),
             Response::FetchOffsets(group) => group.error_code = error.code(),
             Response::DeleteOffsets(response) => {

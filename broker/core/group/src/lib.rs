@@ -47,7 +47,7 @@ pub use event::{
 };
 pub use exits::{Exit, ExitCause, Exits};
 pub use modern::{AnswerDelay, Cluster, Patience, TopicFilter, TopicInfo, is_librdkafka};
-pub use offsets::{CommittedOffset, CopyResponse, CopyResult, SourceOffset, SourceOffsets};
+pub use offsets::{CommittedOffset, CopyResponse, CopyResult, OwnOffsets, SourceOffset, SourceOffsets};
 pub use partitioning::partition_for;
 pub use restore::{SavedOffsets, UnrestoredGroups};
 pub use share::{ShareAnswer, ShareRequest, ShareResponse, SharedTopic};

@@ -46,6 +46,10 @@ impl GroupCoordinator {
                 let groups = UnrestoredGroups(Ok(self.restore_offsets(now, saved, out)));
                 self.turn(now, out).answer(caller, Response::RestoreOffsets(groups));
             }
+            Request::DropOwnOffsets(topics) => {
+                let left = crate::OwnOffsets(self.drop_own_offsets(now, topics, out));
+                self.turn(now, out).answer(caller, Response::DropOwnOffsets(left));
+            }
             Request::CopyOffsets(source) => {
                 self.create(now, &source.group);
                 self.with(now, out, &source.group, |group, turn| group.copy_offsets(turn, caller, source));
@@ -269,6 +273,7 @@ impl Request {
             Request::Share(..) => Response::Share(crate::ShareResponse(Err(refusal(error)))),
             Request::RestoreOffsets(_) => Response::RestoreOffsets(UnrestoredGroups(Err(error))),
             Request::CopyOffsets(_) => Response::CopyOffsets(crate::CopyResponse(Err(error))),
+            Request::DropOwnOffsets(_) => Response::DropOwnOffsets(crate::OwnOffsets(Err(error))),
             Request::List { .. } => Response::List(Err(error)),
             Request::Delete(_) => Response::Delete(error),
             Request::CommitOffsets(request) | Request::CommitInTransaction(request, _) => {

@@ -53,6 +53,14 @@ pub struct LogConfig {
     pub restored: Option<RestoredLog>,
     pub restored_at: Option<Wall>,
     pub mirroring: Mirroring,
+    pub cut: Option<LogCut>,
+}
+
+/// The last rejoin has removed the records from `from` on. All later ones have a leader epoch after `epoch`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct LogCut {
+    pub from: klamm_types::Offset,
+    pub epoch: klamm_types::LeaderEpoch,
 }
 
 /// The batches that a leader appends on a standby cluster.
@@ -115,6 +123,7 @@ impl Default for LogConfig {
             restored: None,
             restored_at: None,
             mirroring: Mirroring::Off,
+            cut: None,
         }
     }
 }

@@ -33,7 +33,7 @@ pub use compaction::{
     BatchFilter, CompactionBounds, CompactionSegment, DirtyPart, FilteredBatch, KeyOffsets, LastOfProducer,
     RemovalLimit, RemovalTracker, ReplicaProgress, SegmentSizes, TransactionEnds, dirty_part, group_segments,
 };
-pub use config::{CleanupPolicy, LogConfig, Mirroring, RetentionFrom};
+pub use config::{CleanupPolicy, LogConfig, LogCut, Mirroring, RetentionFrom};
 pub use epochs::{EpochEnd, EpochEntry, LeaderEpochCache};
 pub use fetched::{BatchOrder, Doubt, choose_continuation, first_doubt, trusted_batches};
 pub use identity::{BadIdentity, MetaProperties, format_partition_metadata, parse_partition_metadata};

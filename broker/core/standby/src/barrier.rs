@@ -201,7 +201,7 @@ impl Supervisor {
                     self.shortfall_of(image, name, written, &barrier.sample, &barrier.sample.undecided)?
                 }
                 Standing::Demoted if barrier.ignores_demoted => return None,
-                Standing::Missing | Standing::Demoted => (first, Shortfall::NoCopy),
+                Standing::Missing | Standing::Demoted | Standing::Rejoining => (first, Shortfall::NoCopy),
                 Standing::Excluded | Standing::Recreated | Standing::NameTaken | Standing::Promoted => {
                     return None;
                 }
@@ -266,7 +266,7 @@ impl Supervisor {
         for (name, topic) in sample.topics.iter().filter(|(_, topic)| !topic.is_new) {
             let copy = match self.standing(image, name, topic.id) {
                 Standing::Copied(copy) => copy,
-                Standing::Missing | Standing::Demoted => {
+                Standing::Missing | Standing::Demoted | Standing::Rejoining => {
                     uncopied.push(name.clone());
                     continue;
                 }

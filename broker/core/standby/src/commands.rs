@@ -5,26 +5,22 @@
 //! 1. two samples in a row, both begun after the command, have the same ends and the same offsets for the topic,
 //! 2. no group with offsets in it has members, or offsets in an open transaction,
 //! 3. the last stable offsets of the copy have reached these ends, so it has all records and no transaction is open,
-//! 4. the coordinators have committed these offsets, and the standby may describe all groups,
-//! 5. the copy has deleted the records that the source has.
+//! 4. the coordinators have committed these offsets,
+//! 5. the copy has deleted the records that the source has,
+//! 6. access was copied after the command began, and nothing differs, unless the user has accepted that.
 
-use crate::{
-    GroupOutcome, Sample, Standing, Supervisor,
-    source::{HIDES_GROUPS, HIDES_TOPICS},
-};
+use crate::{GroupOutcome, Sample, Standing, Supervisor, access};
 use klamm_metadata::{
     Image, Record, Topic,
     decide::{
         Refused,
-        standby::{Mirror, Role, Stage},
+        standby::{Mirror, Rejoin, RejoinStep, Role, Stage, TopicPattern},
     },
 };
 use klamm_protocol::ErrorCode;
+use klamm_settings::Layers;
 use klamm_types::{Mono, Now, Str, TopicId, Wall};
 use std::{collections::BTreeSet, time::Duration};
-
-/// Among the topics of a failover, this consents to a source that is alive. No topic can have this name.
-pub const FORCED: &str = "(forced)";
 
 /// An older sample says nothing about the source now.
 const SAMPLE_LASTS: Duration = Duration::from_secs(5);
@@ -50,44 +46,88 @@ impl Change {
     }
 }
 
-fn refused(text: impl Into<String>) -> Refused {
+pub struct Promotion {
+    /// Without any it promotes the cluster, which then copies no new topics either.
+    patterns: Vec<TopicPattern>,
+    is_planned: bool,
+    /// A planned one accepts the differences, and a failover an unfinished rejoin.
+    is_forced: bool,
+}
+
+impl Promotion {
+    /// # Errors
+    /// `INVALID_REQUEST` for a pattern.
+    pub fn new(patterns: &[Str], is_planned: bool, is_forced: bool) -> Result<Self, Refused> {
+        let patterns = patterns.iter().map(|text| TopicPattern::parse(text)).collect::<Result<_, _>>()?;
+        Ok(Self { patterns, is_planned, is_forced })
+    }
+
+    #[must_use]
+    pub fn is_whole(&self) -> bool {
+        self.patterns.is_empty()
+    }
+
+    #[must_use]
+    pub fn includes(&self, topic: &str) -> bool {
+        self.is_whole() || self.patterns.iter().any(|pattern| pattern.matches(topic))
+    }
+}
+
+pub(crate) fn refused(text: impl Into<String>) -> Refused {
     Refused::new(ErrorCode::PolicyViolation, text)
 }
 
 impl Supervisor {
-    /// Promotes these topics. Without any it promotes the cluster, which then copies no new topics either.
-    ///
     /// # Errors
-    /// `POLICY_VIOLATION` if the cluster or a topic has never followed a source.
+    /// `POLICY_VIOLATION` if the cluster or a named topic has never followed a source.
     pub fn promote_topics(
         &mut self,
         image: &Image,
-        names: &[Str],
-        is_planned: bool,
+        promotion: &Promotion,
         now: Now,
     ) -> Result<Change, Refused> {
+        let Promotion { ref patterns, is_planned, is_forced } = *promotion;
         let role = Role::of(image).ok_or_else(|| refused("this cluster is no standby"))?;
-        let mut chosen: Vec<_> = Mirror::all(image).collect();
-        if let Some(name) = names.iter().find(|name| Mirror::of(image, name).is_none()) {
+
+        let stored = Vec::from_iter(TopicPattern::promoted(image));
+        let mut new_patterns = Vec::from_iter(patterns.iter().filter(|pattern| !stored.contains(pattern)));
+        let has_copy =
+            |pattern: &TopicPattern| Mirror::all(image).any(|(topic, _)| pattern.matches(&topic.name));
+        if let Some(name) =
+            new_patterns.iter().find(|pattern| pattern.prefix().is_none() && !has_copy(pattern))
+        {
             return Err(refused(format!("this cluster has no copy of a topic {name}")));
         }
-        chosen.retain(|(topic, mirror)| {
-            mirror.stage != Stage::Promoted && (names.is_empty() || names.contains(&topic.name))
-        });
+        new_patterns.retain(|_| !role.is_promoted);
 
-        let ends_role = names.is_empty() && !role.is_promoted;
+        let mut chosen: Vec<_> = Mirror::all(image).collect();
+        chosen.retain(|(topic, mirror)| mirror.stage != Stage::Promoted && promotion.includes(&topic.name));
         let mut waiting = chosen.clone();
         waiting.retain(|(_, mirror)| {
             matches!(mirror.stage, Stage::Following | Stage::Demoted | Stage::Rejoining)
         });
-        if is_planned && (ends_role || !waiting.is_empty()) {
-            let obstacles = self.obstacles(image, &waiting, ends_role, now.mono);
+
+        let ends_role = patterns.is_empty() && !role.is_promoted;
+        let begins = ends_role || !waiting.is_empty() || !new_patterns.is_empty();
+        let rejoin = Rejoin::running(image);
+        if begins && is_planned {
+            let obstacles = self.obstacles(image, &waiting, promotion, now.mono);
             if !obstacles.is_empty() {
                 return Ok(Change::new(Vec::new(), obstacles));
             }
+        } else if begins && rejoin.is_some() && !is_forced {
+            return Err(refused(
+                "the rejoin has dropped this cluster's group offsets, and it has not caught up with the source yet. \
+                 Consumers could skip records, and topics may be missing; --force fails over anyway",
+            ));
         }
 
-        let mut records = Vec::from_iter(ends_role.then(|| Role { is_promoted: true, ..role }.record()));
+        let mut records = Vec::from_iter(new_patterns.iter().map(|pattern| pattern.record()));
+        if ends_role {
+            records.push(Role { is_promoted: true, ..role }.record());
+            records.extend(TopicPattern::removals(image));
+            records.extend(rejoin.map(|rejoin| rejoin.record(RejoinStep::Done)));
+        }
         for (topic, mirror) in waiting {
             let is_whole =
                 is_planned && self.latest.as_ref().is_some_and(|one| one.topics.contains_key(&topic.name));
@@ -97,6 +137,10 @@ impl Supervisor {
                     synced: self.synced_time(topic, now).unwrap_or(Wall(0)),
                     ..mirror
                 },
+                // It may have been a copy, with transactions that no coordinator here knows.
+                Stage::Rejoining if rejoin.is_some() => {
+                    Mirror { stage: Stage::FailingOver, synced: Wall(0), ..mirror }
+                }
                 // It has copied nothing, so it needs no fork.
                 _ => Mirror { stage: Stage::Promoted, source_topic: TopicId::default(), ..mirror },
             };
@@ -114,7 +158,7 @@ impl Supervisor {
         &mut self,
         image: &Image,
         topics: &[(&Topic, Mirror)],
-        is_all: bool,
+        promotion: &Promotion,
         now: Mono,
     ) -> Vec<String> {
         let since = self.wish.filter(|_| self.is_promoting(now)).map_or(now, |(since, _)| since);
@@ -123,27 +167,30 @@ impl Supervisor {
         let samples = self.previous.as_deref().zip(self.latest.as_deref()).filter(|(previous, latest)| {
             previous.began >= since && latest.is_strict && now.since(latest.ended) < SAMPLE_LASTS
         });
-        let Some((previous, latest)) = samples else {
+        // A demoted cluster copies nothing until it has seen the other one promoted.
+        let role_is_unbound = Role::of(image).is_some_and(|role| role.source_cluster.is_empty());
+        let has_access = self.access.as_ref().is_some_and(|access| access.began >= since);
+        let Some((previous, latest)) = samples.filter(|_| has_access || role_is_unbound) else {
             return vec![self.source_error.clone().unwrap_or_else(|| "the source is being read".to_owned())];
         };
 
         let obstacle =
             |(topic, mirror): &(&Topic, Mirror)| self.obstacle(image, topic, mirror, previous, latest);
         let mut obstacles: Vec<_> = topics.iter().filter_map(obstacle).collect();
-        obstacles.extend(latest.hides_groups.then(|| format!("{HIDES_GROUPS}: see `klamm standby status`")));
+        obstacles.extend(Rejoin::running(image).map(|_| "the rejoin has not caught up yet".to_owned()));
 
-        if is_all && self.listing.as_ref().is_some_and(|listing| listing.hides_topics) {
-            obstacles.push(format!("{HIDES_TOPICS}: see `klamm standby status`"));
-        }
-        for (name, theirs) in latest.topics.iter().filter(|_| is_all) {
+        for (name, theirs) in latest.topics.iter().filter(|(name, _)| promotion.includes(name)) {
             match self.standing(image, name, theirs.id) {
                 Standing::Missing => obstacles.push(format!("{name} has no copy yet")),
                 Standing::NameTaken => obstacles.push(format!(
-                    "{name} is not copied, because this cluster has a topic of that name: exclude or delete it"
+                    "{name} is not copied, because this cluster has a topic of that name: see `klamm standby status`"
                 )),
                 _ => {}
             }
         }
+
+        let differences = self.differences().into_iter().filter(|_| !promotion.is_forced);
+        obstacles.extend(differences.map(|text| format!("{text} (--accept-differences goes on without it)")));
         obstacles
     }
 
@@ -164,7 +211,7 @@ impl Supervisor {
         }
         if theirs.id != mirror.source_topic {
             return Some(format!(
-                "{name} was recreated in the source: `klamm topics delete {name}` copies the new one"
+                "{name} was recreated in the source: `klamm standby rejoin` copies the new one"
             ));
         }
         if let Some(group) = theirs.active_groups.first() {
@@ -210,24 +257,16 @@ impl Supervisor {
     ///
     /// # Errors
     /// `POLICY_VIOLATION` during a promotion, and after that of some topics.
-    pub fn demote(&mut self, image: &Image, random: u64) -> Result<Change, Refused> {
-        let mut records = if Role::is_standby(image) { Vec::new() } else { Role::begin(image, random) };
+    pub fn demote(&mut self, image: &Image, layers: Layers<'_>, random: u64) -> Result<Change, Refused> {
+        let mut records = Self::become_standby(image, layers, random);
 
         for topic in image.topics().filter(|topic| !self.selection.excludes(&topic.name)) {
             match Mirror::of(image, &topic.name).map(|mirror| mirror.stage) {
-                None | Some(Stage::Promoted) => {
-                    let demoted = Mirror {
-                        stage: Stage::Demoted,
-                        source_topic: TopicId::default(),
-                        synced: Wall(0),
-                        source_cluster: Str::default(),
-                    };
-                    records.extend(demoted.records(image, topic));
-                }
+                None | Some(Stage::Promoted) => records.extend(Mirror::demoted().records(image, topic)),
                 Some(Stage::Promoting | Stage::FailingOver | Stage::Aborting) => {
                     return Err(refused(format!("the promotion of {} has not ended", topic.name)));
                 }
-                Some(Stage::Following | Stage::Demoted | Stage::Rejoining) => {}
+                Some(_) => {}
             }
         }
 
@@ -236,15 +275,24 @@ impl Supervisor {
             return Err(refused("this cluster is already a standby"));
         }
 
+        if !records.is_empty() {
+            records.extend(TopicPattern::removals(image));
+        }
         if !Role::is_standby(image) {
-            // Its state is from an earlier time as a standby. The ids of its barriers must not repeat.
-            *self =
-                Self { barriers_begun: self.barriers_begun, ..Self::new(self.epoch, self.selection.clone()) };
+            self.forget_source();
         }
 
         let uninformed =
             image.brokers().filter(|one| !one.fenced && !self.informed_brokers.contains(&one.id));
         let waits_for = uninformed.map(|one| format!("broker {} does not refuse producers yet", one.id));
         Ok(Change::new(records, waits_for.collect()))
+    }
+
+    /// The other cluster has got this one's access, and decides about it from now on.
+    pub(crate) fn become_standby(image: &Image, layers: Layers<'_>, random: u64) -> Vec<Record> {
+        if Role::is_standby(image) {
+            return Vec::new();
+        }
+        [Role::begin(image, random), access::hand_over(image, layers)].concat()
     }
 }

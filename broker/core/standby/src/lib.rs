@@ -4,12 +4,15 @@
 //! Each leader has a [`Cursor`] for each partition that it copies. The active controller has a [`Supervisor`]. It gets
 //! the [`Report`] of each broker and a [`Sample`] of the source, and decides everything else.
 
+mod access;
 mod barrier;
 mod commands;
 mod cursor;
+mod forks;
 mod messages;
 pub mod mutants;
 mod pace;
+mod rejoin;
 mod selection;
 mod session;
 mod source;
@@ -18,16 +21,16 @@ mod status;
 mod supervisor;
 mod topics;
 
-pub use commands::{Change, FORCED};
+pub use access::{AccessKey, AccessKind, AccessValue, COMPARED_DEFAULTS, SourceAccess};
+pub use commands::{Change, Promotion};
 pub use cursor::{Answer, CopyRules, Cursor, Step};
 pub use messages::{
     GroupOffsets, GroupOutcome, OpenTransactions, Orders, PartitionReport, Position, Release, Report,
     TopicOffsets,
 };
 pub use pace::Pace;
+pub use rejoin::RejoinRequest;
 pub use selection::{BadPattern, Selection};
 pub use session::{FetchSession, Wanted};
-pub use source::{
-    Listing, PROBED_NAME, Principals, Sample, SourceSetting, SourceTopic, Standing, TopicSample,
-};
+pub use source::{Listing, PROBED_NAME, Sample, SourceSetting, SourceTopic, Standing, TopicSample};
 pub use supervisor::Supervisor;

@@ -1,7 +1,7 @@
 //! The messages between the brokers and the active controller of a standby. They send them as JSON, and ignore fields
 //! that they do not know. Times are ages in milliseconds, because the nodes have different clocks.
 
-use klamm_evidence::Standby;
+use klamm_evidence::{RejoinPreview, Standby};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -15,6 +15,12 @@ pub struct Report {
     pub begins: bool,
     /// Asks for nothing but the whole status.
     pub describes: bool,
+    /// Asks for nothing but the preview of a rejoin. It has the address of the source, or is empty for the present one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub previews: Option<String>,
+    /// The id of a rejoin, and the partitions of `__consumer_offsets` that have no own offsets left, with their epochs.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub dropped: Option<(u64, BTreeMap<i32, i32>)>,
     /// By the id of the copy, and the partition.
     pub topics: BTreeMap<String, BTreeMap<i32, PartitionReport>>,
     /// The id of a [`Release`], and the groups that are done.
@@ -26,6 +32,9 @@ pub struct Report {
 #[serde(default)]
 pub struct PartitionReport {
     pub epoch: i32,
+    pub start: i64,
+    /// The records before it are only in the bucket.
+    pub local_start: i64,
     /// The high watermark.
     pub end: i64,
     pub stable: i64,
@@ -90,6 +99,9 @@ pub struct Orders {
     pub release: Option<Release>,
     /// Something waits for the next report.
     pub is_urgent: bool,
+    /// Or the reason why the rejoin would be refused.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub preview: Option<Result<RejoinPreview, String>>,
 }
 
 /// Offsets whose barrier is reached.

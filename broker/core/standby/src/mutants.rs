@@ -9,4 +9,8 @@ klamm_types::mutants! {
     FollowLogStartAtOnce,
     /// A standby takes offsets that the source has deleted before they were copied for copied records.
     PassBarrierOverGap,
+    /// A rejoin cuts a topic before its records are saved.
+    CutBeforeSaving,
+    /// A rejoin keeps the group offsets that were committed in its own cluster.
+    KeepOwnOffsets,
 }

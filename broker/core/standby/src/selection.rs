@@ -1,6 +1,6 @@
 //! The topics that are copied, and those that hold the offsets of connectors.
 
-use klamm_metadata::decide::{METADATA_TOPIC, is_internal};
+use klamm_metadata::decide::{METADATA_TOPIC, is_hidden};
 use klamm_pattern::{Pattern, Profile, Refusal};
 use klamm_settings::{Key, Settings, elements, keys};
 use klamm_types::Str;
@@ -44,7 +44,7 @@ impl Selection {
     pub fn excludes(&self, topic: &str) -> bool {
         let name = topic.strip_prefix('_').filter(|_| self.holds(topic)).unwrap_or(topic);
 
-        is_internal(topic)
+        is_hidden(topic)
             || topic == METADATA_TOPIC
             || OF_BROKERS.iter().any(|prefix| topic.starts_with(prefix))
             || matches(&self.excluded, name)

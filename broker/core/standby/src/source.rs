@@ -3,7 +3,7 @@
 use crate::{Position, Selection, TopicOffsets};
 use klamm_metadata::{
     Image,
-    decide::standby::{Mirror, Stage},
+    decide::standby::{Mirror, Stage, TopicPattern},
 };
 use klamm_types::{Lineage, Mono, Offset, PartitionIndex, Str, TopicId};
 use std::collections::{BTreeMap, BTreeSet};
@@ -15,16 +15,6 @@ pub(crate) const HIDES_GROUPS: &str =
     "the standby may not describe all groups of the source, and may lack offsets";
 pub(crate) const HIDES_TOPICS: &str =
     "the standby may not describe all topics of the source, and may lack some";
-
-/// The comparison of the users and ACLs of both clusters.
-#[derive(Clone, Debug, Default)]
-pub struct Principals {
-    /// Those with ACLs or a password in the source that have neither here.
-    pub missing: Vec<String>,
-    /// The reasons why the source has not shown its ACLs, and its users.
-    pub acls_error: Option<String>,
-    pub users_error: Option<String>,
-}
 
 #[derive(Clone, Debug, Default)]
 pub struct Listing {
@@ -117,24 +107,31 @@ pub enum Standing {
     NameTaken,
     /// The topic of the name is demoted, and does not follow yet.
     Demoted,
-    /// The copy is promoted, or about to be.
+    /// The topic of the name is frozen, and follows next.
+    Rejoining,
+    /// The copy is promoted or about to be, or a promoted pattern matches the name.
     Promoted,
 }
 
 impl Standing {
     #[must_use]
     pub fn of(image: &Image, selection: &Selection, name: &Str, id: TopicId) -> Self {
-        let Some(local) = image.topic(name) else {
-            return if selection.excludes(name) { Self::Excluded } else { Self::Missing };
-        };
-        let Some(mirror) = Mirror::of(image, name) else {
-            return if selection.excludes(name) { Self::Excluded } else { Self::NameTaken };
+        let local = image.topic(name);
+        let Some((local, mirror)) = local.zip(Mirror::of(image, name)) else {
+            return match local {
+                _ if selection.excludes(name) => Self::Excluded,
+                _ if TopicPattern::is_promoted(image, name) => Self::Promoted,
+                Some(_) => Self::NameTaken,
+                None => Self::Missing,
+            };
         };
 
         match mirror.stage {
             Stage::Following if mirror.source_topic == id => Self::Copied(local.id),
             Stage::Following => Self::Recreated,
-            Stage::Demoted | Stage::Rejoining => Self::Demoted,
+            Stage::Demoted => Self::Demoted,
+            Stage::Rejoining => Self::Rejoining,
+            Stage::Saving | Stage::Saved => Self::Excluded,
             Stage::Promoting | Stage::FailingOver | Stage::Aborting | Stage::Promoted => Self::Promoted,
         }
     }

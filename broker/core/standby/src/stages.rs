@@ -9,35 +9,65 @@
 //!    at these offsets.
 //!
 //! A demoted topic rejoins in the same way. Its final ends show whether it has records beyond the other's fork.
+//! Such a partition stops, until `rejoin.rs` cuts it.
 
-use crate::{PartitionReport, Supervisor};
+use crate::{PartitionReport, Supervisor, forks::Branches, topics::Draft};
 use klamm_metadata::{
     Image, Record, Resource, Topic,
     decide::{
         hidden::Value,
-        lineage,
-        standby::{Mirror, Stage, Stop, StopCause, extend_lineage},
+        standby::{Mirror, Rejoin, Stage, Stop, StopCause, extend_lineage},
     },
 };
 use klamm_settings::{Layers, TopicSettings};
-use klamm_types::{Now, Offset, Wall};
+use klamm_types::{Now, Offset, TopicId, Wall};
 
 /// `Mirror::synced` of a compacted topic is stored at most this often.
 const STORE_SYNCED_AFTER_MS: i64 = 10_000;
 
 impl Supervisor {
     /// The records that the reports so far call for.
-    #[must_use]
-    pub fn advance_stages(&self, image: &Image, layers: Layers<'_>, now: Now) -> Vec<Record> {
-        let steps = Mirror::all(image).filter_map(|(topic, mirror)| match mirror.stage {
-            Stage::Following => Some(self.store_facts(image, topic, mirror, layers, now)),
-            Stage::Promoting | Stage::FailingOver | Stage::Aborting => {
-                self.promote(image, topic, mirror, now.wall)
+    pub fn advance_stages(
+        &mut self,
+        image: &Image,
+        layers: Layers<'_>,
+        mut new_id: impl FnMut() -> TopicId,
+        now: Now,
+    ) -> Vec<Record> {
+        let rejoin = Rejoin::running(image);
+        let mut frozen = Vec::new();
+
+        let steps =
+            Mirror::all(image).chain(Mirror::of_cuts(image)).filter_map(|(topic, mirror)| {
+                match mirror.stage {
+                    Stage::Following => Some(self.store_facts(image, topic, mirror, layers, now)),
+                    Stage::Promoting | Stage::FailingOver | Stage::Aborting => {
+                        self.promote(image, topic, mirror, now.wall)
+                    }
+                    Stage::Rejoining if rejoin.is_some() => {
+                        frozen.push(topic);
+                        None
+                    }
+                    Stage::Rejoining => self.follow_or_stop(image, topic, mirror),
+                    Stage::Saving => self.finish_saving(image, topic, mirror),
+                    Stage::Promoted | Stage::Demoted | Stage::Saved => None,
+                }
+            });
+        let mut records = Vec::from_iter(steps.flatten());
+        records.extend(self.advance_rejoin(image));
+
+        self.rejoin_errors.clear();
+        let Some(rejoin) = rejoin.filter(|_| !frozen.is_empty()) else { return records };
+        let mut draft = Draft::new(image, layers, records);
+        for topic in frozen {
+            if let Err(refused) = self.cut_topic(&mut draft, topic, rejoin, &mut new_id, now.wall) {
+                self.rejoin_errors.insert(topic.name.clone(), refused.message);
             }
-            Stage::Rejoining => self.rejoin(image, topic, mirror),
-            Stage::Promoted | Stage::Demoted => None,
-        });
-        steps.flatten().collect()
+            if draft.is_full() {
+                break;
+            }
+        }
+        draft.records
     }
 
     /// Stores what the next leader could not find out again.
@@ -86,28 +116,26 @@ impl Supervisor {
         Some(records)
     }
 
-    fn rejoin(&self, image: &Image, topic: &Topic, mirror: Mirror) -> Option<Vec<Record>> {
+    fn follow_or_stop(&self, image: &Image, topic: &Topic, mirror: Mirror) -> Option<Vec<Record>> {
         let reports = self.final_reports(topic)?;
         let theirs =
             self.listing.as_ref()?.topics.get(&topic.name).filter(|one| one.id == mirror.source_topic)?;
-        let ours = lineage(image.config(&Resource::topic(topic.name.clone()))).generation();
+        let branches = Branches::of(image, topic, theirs)?;
+        let lacks_input = self.lacks_input(topic, theirs.id, &reports)?;
 
         let mut records = extend_lineage(image, &topic.name, &theirs.lineage);
-        for ((index, _), report) in topic.indexed().zip(reports) {
-            let forks = theirs.lineage.forks.iter().filter(|fork| fork.generation > ours);
-            let from = forks.map(|fork| fork.end(index)).min()?;
-
-            let end = Offset(report.end);
-            if end > from || index.0 as usize >= theirs.partitions {
+        records.extend(Mirror { stage: Stage::Following, ..mirror }.records(image, topic));
+        for (((index, _), report), lacks_input) in topic.indexed().zip(reports).zip(lacks_input) {
+            let (from, end) = (branches.fork(index)?, Offset(report.end));
+            if end > from || index.0 as usize >= theirs.partitions || lacks_input {
                 records.push(Stop { cause: StopCause::BeyondFork, from, end }.record(&topic.name, index));
             }
         }
-        records.extend(Mirror { stage: Stage::Following, ..mirror }.records(image, topic));
         Some(records)
     }
 
     /// `None` until the present leader of each partition has reported its final end.
-    fn final_reports(&self, topic: &Topic) -> Option<Vec<&PartitionReport>> {
+    pub(crate) fn final_reports(&self, topic: &Topic) -> Option<Vec<&PartitionReport>> {
         let reports = topic.indexed().map(|(index, partition)| {
             let report = &self.observed(topic.id, index)?.report;
             (report.is_final && report.epoch == partition.leader_epoch.0).then_some(report)

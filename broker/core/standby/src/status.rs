@@ -10,7 +10,7 @@ use klamm_metadata::{
     Image, Resource, Topic,
     decide::{
         lineage,
-        standby::{Mirror, Role, Stage, Stop, StopCause},
+        standby::{Mirror, Rejoin, Role, Stage, Stop, StopCause, TopicPattern},
     },
 };
 use klamm_types::{Mono, PartitionIndex, Str};
@@ -19,16 +19,13 @@ use std::{collections::BTreeSet, time::Duration};
 /// A barrier that is pending for longer has its cause named. Transactions time out after a minute by default.
 const BARRIER_OVERDUE: Duration = Duration::from_secs(90);
 
+const REJOIN: &str = "`klamm standby rejoin` shows the records that only this cluster has. With --execute it moves them \
+                      to a topic of their own, and follows the source again.";
+
 fn problem(topic: Option<&Str>, index: Option<PartitionIndex>, text: String, remedy: &str) -> StandbyProblem {
     let topic = topic.map(ToString::to_string);
     let partition = index.map(|index| index.0);
     StandbyProblem { topic, partition, text, remedy: remedy.to_owned() }
-}
-
-fn copy_afresh(topic: &Str) -> String {
-    format!(
-        "Save the records that you need from this cluster. `klamm topics delete {topic}` then copies the topic afresh."
-    )
 }
 
 fn age(now: Mono, time: Mono) -> u64 {
@@ -68,6 +65,7 @@ impl Supervisor {
             if (follows || successor.is_some()) && !self.selection.holds(&topic.name) {
                 counted.push(self.synced(topic).filter(|_| follows));
             }
+            counted.extend((mirror.stage == Stage::Rejoining).then_some(None));
             status.lag_records += row.lag_records;
             status.topics.push(row);
         }
@@ -85,16 +83,25 @@ impl Supervisor {
         }
         status.rpo_millis = oldest.map(|time| age(now, time));
 
-        for name in &self.still_written {
-            let text = format!("{name} is promoted, and still gets records in the source");
-            let remedy = "Move its producers to this cluster, and copy these records if you need them. To end this \
+        for (name, activity) in &self.left_behind {
+            let text = format!("{name} is promoted, and {activity}");
+            let remedy = "Move its clients to this cluster, and copy those records if you need them. To end this \
                           alert, demote the source or remove the standby settings.";
             status.problems.push(problem(Some(name), None, text, remedy));
         }
+        status.cut_topics = Mirror::of_cuts(image).map(|(topic, _)| topic.name.to_string()).collect();
         if !role.is_promoted {
             self.add_uncopied_topics(image, &mut status);
             self.add_offsets(image, now, &mut status);
-            self.add_principals(&mut status);
+            self.add_access(&mut status);
+            status.promoted_patterns = TopicPattern::promoted(image).map(|one| one.to_string()).collect();
+            status.rejoin_waits_for = self.rejoin_waits_for(image);
+            if Rejoin::running(image).is_some() {
+                let cause = status.rejoin_waits_for.first().map_or("the copy is catching up", String::as_str);
+                status
+                    .notes
+                    .insert(0, format!("the rejoin is not done, so a failover needs --force: {cause}"));
+            }
             for (topic, names) in &self.skipped_settings {
                 status.skipped_settings.extend(names.iter().map(|name| format!("{topic}: {name}")));
             }
@@ -120,7 +127,7 @@ impl Supervisor {
         let (text, remedy) = match sampled {
             Some(_) => (
                 format!("{name} was recreated in the source, and the copy has the earlier topic"),
-                format!("`klamm topics delete {name}` deletes the old copy, and copies the new topic."),
+                REJOIN.to_owned(),
             ),
             None => (
                 format!("{name} was deleted in the source"),
@@ -148,7 +155,7 @@ impl Supervisor {
             Stage::Following => MirrorState::Following,
             Stage::Promoting | Stage::FailingOver | Stage::Aborting => MirrorState::Promoting,
             Stage::Demoted | Stage::Rejoining => MirrorState::Demoted,
-            Stage::Promoted => MirrorState::Promoted,
+            Stage::Promoted | Stage::Saving | Stage::Saved => MirrorState::Promoted,
         };
 
         if mirror.stage == Stage::Promoted {
@@ -196,12 +203,7 @@ impl Supervisor {
             };
             if let Some(stop) = stops.get(&index) {
                 let text = format!("{place} is stopped, because {}", cause_of(stop));
-                status.problems.push(problem(
-                    Some(&topic.name),
-                    Some(index),
-                    text,
-                    &remedy_of(stop, &topic.name),
-                ));
+                status.problems.push(problem(Some(&topic.name), Some(index), text, &remedy_of(stop)));
             } else if let Some(trouble) = trouble.filter(|_| !is_troubled) {
                 is_troubled = true; // the other partitions usually have the same cause
                 let text = format!("{place} is not copied: {trouble}");
@@ -239,7 +241,7 @@ impl Supervisor {
                 let text = format!(
                     "{name} is not copied, because this cluster has a topic of its own with that name"
                 );
-                status.problems.push(problem(Some(name), None, text, &copy_afresh(name)));
+                status.problems.push(problem(Some(name), None, text, REJOIN));
             }
         }
 
@@ -251,27 +253,37 @@ impl Supervisor {
         }
         for (Topic { name, .. }, _) in demoted {
             let text = format!("{name} is demoted, and the source has no topic that was promoted from it");
-            let remedy =
-                format!("{} `klamm standby failover {name}` makes it writable again.", copy_afresh(name));
+            let remedy = format!("{REJOIN} If the source is another cluster now, add --to with its address.");
             status.problems.push(problem(Some(name), None, text, &remedy));
         }
     }
 
-    fn add_principals(&self, status: &mut Standby) {
-        status.missing_principals.clone_from(&self.principals.missing);
-
-        if let Some(error) = &self.principals.acls_error {
-            let text =
-                format!("the standby cannot tell which users and ACLs of the source it lacks: {error}");
-            let remedy =
-                "In the source, allow its principal Describe on the cluster. It asks again within a minute.";
-            status.problems.push(problem(None, None, text, remedy));
-        } else if let Some(error) = &self.principals.users_error {
-            // Both need the same permission, so no ACL would help.
-            status
-                .notes
-                .push(format!("the source does not show its users, so only its ACLs are compared: {error}"));
+    fn add_access(&self, status: &mut Standby) {
+        status.differences = self.differences();
+        if let Some(access) = &self.access {
+            status.missing_principals.clone_from(&access.missing_users);
+            status.own_access.clone_from(&access.own);
         }
+    }
+
+    /// What the standby cannot copy or read.
+    pub(crate) fn differences(&self) -> Vec<String> {
+        let mut all = Vec::new();
+        all.extend(
+            self.listing.iter().filter(|listing| listing.hides_topics).map(|_| HIDES_TOPICS.to_owned()),
+        );
+        if let Some(sample) = &self.latest {
+            all.extend(sample.hides_groups.then(|| HIDES_GROUPS.to_owned()));
+            let hidden = sample.hidden_groups.iter();
+            all.extend(
+                hidden
+                    .map(|group| format!("the group {group} is not copied: the standby may not describe it")),
+            );
+        }
+
+        all.extend(self.access.iter().flat_map(|access| access.differences.iter().cloned()));
+        all.extend(self.differing_defaults.iter().cloned());
+        all
     }
 
     fn add_offsets(&self, image: &Image, now: Mono, status: &mut Standby) {
@@ -285,11 +297,6 @@ impl Supervisor {
                  describe now, allow that on the group {PROBED_NAME} instead."
             );
             status.problems.push(problem(None, None, HIDES_GROUPS.to_owned(), &remedy));
-        }
-        for group in self.latest.iter().flat_map(|sample| &sample.hidden_groups) {
-            status
-                .notes
-                .push(format!("the group {group} is not copied, because the standby may not describe it"));
         }
         for (group, outcome) in &self.uncopied_groups {
             add_group(group, outcome, status);
@@ -357,23 +364,24 @@ fn cause_of(Stop { cause, from, end }: &Stop) -> String {
             )
         }
         StopCause::OldFormat => format!("the source has records of Kafka 0.10 or earlier at offset {from}"),
-        StopCause::BeyondFork if from >= end => "the promoted cluster lacks this partition".to_owned(),
+        StopCause::BeyondFork if from >= end => {
+            "the promoted cluster lacks this partition, or still needs records that were deleted here"
+                .to_owned()
+        }
         StopCause::BeyondFork => format!("only this cluster has the offsets {from} to {last}"),
     }
 }
 
-fn remedy_of(stop: &Stop, topic: &Str) -> String {
+fn remedy_of(stop: &Stop) -> String {
     match stop.cause {
         StopCause::Compacted => {
-            format!(
-                "Raise delete.retention.ms in the source. `klamm topics delete {topic}` then copies it afresh."
-            )
+            "Raise delete.retention.ms in the source. `klamm standby rejoin --execute` then copies it afresh."
+                .to_owned()
         }
         StopCause::OldFormat => {
-            format!(
-                "Delete these records in the source. `klamm topics delete {topic}` then copies it afresh."
-            )
+            "Delete these records in the source. `klamm standby rejoin --execute` then copies it afresh."
+                .to_owned()
         }
-        StopCause::Differs | StopCause::Shorter | StopCause::BeyondFork => copy_afresh(topic),
+        StopCause::Differs | StopCause::Shorter | StopCause::BeyondFork => REJOIN.to_owned(),
     }
 }

@@ -2,17 +2,19 @@
 //! and one sample, so nothing here is needed for safety after its loss.
 
 use crate::{
-    GroupOutcome, Listing, OpenTransactions, Orders, PartitionReport, Principals, Report, Sample, Selection,
-    Standing, barrier::Barrier,
+    GroupOutcome, Listing, OpenTransactions, Orders, PartitionReport, Report, Sample, Selection, Standing,
+    access::Comparison, barrier::Barrier, topics::is_source,
 };
 use klamm_metadata::{
     Image, Resource, Topic,
     decide::{
-        lineage,
-        standby::{Mirror, Stage},
+        CONSUMER_OFFSETS, lineage,
+        standby::{Mirror, Rejoin, RejoinStep, Stage},
     },
 };
-use klamm_types::{BrokerId, LeaderEpoch, Mono, Offset, PartitionIndex, Str, TopicId, TopicIdPartition};
+use klamm_types::{
+    BrokerId, Fork, LeaderEpoch, Mono, Offset, PartitionIndex, Str, TopicId, TopicIdPartition,
+};
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
@@ -58,17 +60,26 @@ pub struct Supervisor {
     pub(crate) source_error: Option<String>,
     pub(crate) topic_errors: BTreeMap<Str, String>,
     pub(crate) skipped_settings: BTreeMap<Str, Vec<String>>,
-    pub principals: Principals,
-    /// The ends beyond which the source of a promoted topic must not grow.
+    pub(crate) differing_defaults: Vec<String>,
+    pub(crate) access: Option<Comparison>,
+    /// The ends beyond which a promoted topic must not grow in the source, by its id there.
     pub(crate) final_ends: BTreeMap<TopicId, Vec<Offset>>,
-    /// The promoted topics whose source has.
-    pub(crate) still_written: BTreeSet<Str>,
+    /// The promoted topics that have clients in the source, and what these do.
+    pub(crate) left_behind: Vec<(Str, String)>,
+    /// The last rejoin for which each partition of `__consumer_offsets` has dropped its own offsets.
+    pub(crate) dropped: BTreeMap<PartitionIndex, u64>,
+    pub(crate) rejoin_errors: BTreeMap<Str, String>,
 }
 
 impl Supervisor {
     #[must_use]
     pub fn new(epoch: LeaderEpoch, selection: Selection) -> Self {
         Self { epoch, selection, ..Self::default() }
+    }
+
+    /// Its state is from an earlier time as a standby. The ids of its barriers must not repeat.
+    pub(crate) fn forget_source(&mut self) {
+        *self = Self { barriers_begun: self.barriers_begun, ..Self::new(self.epoch, self.selection.clone()) };
     }
 
     /// Returns true while a command waits for a planned promotion.
@@ -80,13 +91,23 @@ impl Supervisor {
     /// `None` after a round without an error.
     pub fn note_error(&mut self, error: Option<String>) {
         if error.is_some() {
-            self.still_written.clear(); // a source that was switched off gets no records
+            self.left_behind.clear(); // a source that was switched off has no clients
         }
         self.source_error = error;
     }
 
     pub fn take_report(&mut self, image: &Image, report: Report, now: Mono) {
         self.informed_brokers.extend(report.is_standby.then_some(BrokerId(report.broker)));
+
+        // A deposed coordinator does not know the offsets that its successor has taken.
+        if let Some((rejoin, coordinators)) = report.dropped {
+            for (index, epoch) in coordinators {
+                let partition = image.partition(CONSUMER_OFFSETS, PartitionIndex(index));
+                if partition.is_some_and(|partition| partition.leader_epoch.0 == epoch) {
+                    self.dropped.insert(PartitionIndex(index), rejoin);
+                }
+            }
+        }
 
         let time = |age: u64| Mono(now.0.saturating_sub(age.saturating_mul(1_000_000)));
         for (topic, partitions) in report.topics {
@@ -136,18 +157,25 @@ impl Supervisor {
         };
         let is_changing = Mirror::all(image)
             .any(|(_, one)| !matches!(one.stage, Stage::Following | Stage::Promoted | Stage::Demoted));
+        let drops_offsets =
+            Rejoin::last(image).is_some_and(|rejoin| rejoin.step == RejoinStep::DroppingOffsets);
 
         Orders {
             status: self.status(image, now).summary(),
             limits: encode(&self.limits),
             starts: encode(&self.starts),
             release: self.barrier.as_ref().and_then(|barrier| barrier.release(image, broker, coordinator_of)),
-            is_urgent: is_changing || self.is_promoting(now),
+            is_urgent: is_changing || drops_offsets || self.is_promoting(now),
+            preview: None,
         }
     }
 
     /// `listing` is the one with which the sample began.
     pub fn take_sample(&mut self, image: &Image, listing: &Listing, sample: Sample) {
+        if !is_source(image, &listing.cluster) {
+            return;
+        }
+
         let sample = Arc::new(sample);
         self.previous = self.latest.replace(Arc::clone(&sample));
         self.watch_promoted(image, listing, &sample);
@@ -164,24 +192,40 @@ impl Supervisor {
     }
 
     fn watch_promoted(&mut self, image: &Image, listing: &Listing, sample: &Sample) {
-        self.still_written.clear();
-        for (topic, mirror) in Mirror::all(image).filter(|(_, mirror)| mirror.stage == Stage::Promoted) {
-            let theirs = sample.topics.get(&topic.name).filter(|theirs| theirs.id == mirror.source_topic);
-            let fork = lineage(image.config(&Resource::topic(topic.name.clone()))).forks.pop();
-            let Some((theirs, fork)) = theirs.zip(fork) else { continue };
-
-            // A source that has our fork follows this cluster now.
-            if listing.topics.get(&topic.name).is_some_and(|one| one.lineage.generation() >= fork.generation)
-            {
+        self.left_behind.clear();
+        for (name, theirs) in &sample.topics {
+            if self.standing(image, name, theirs.id) != Standing::Promoted {
                 continue;
             }
-            // After a failover it has the lost records.
-            let first = || if fork.is_planned { fork.ends.clone() } else { theirs.ends.clone() };
-            let ends = self.final_ends.entry(topic.id).or_insert_with(first);
 
+            // A pattern also covers the topics that were deleted here, or created there after its promotion.
+            let mirror = Mirror::of(image, name).filter(|mirror| mirror.source_topic == theirs.id);
+            let fork = lineage(image.config(&Resource::topic(name.clone())))
+                .forks
+                .pop()
+                .filter(|_| mirror.is_some());
+            if mirror.is_some_and(|mirror| mirror.stage != Stage::Promoted) {
+                continue;
+            }
+
+            // A source that has our fork, or a topic that was new here, follows this cluster now.
+            let has_fork =
+                |fork: &Fork| listing.topics.get(name).is_some_and(|one| one.lineage.forks.contains(fork));
+            if fork.as_ref().map_or(listing.is_standby, has_fork) {
+                continue;
+            }
+
+            // After a failover it has the lost records.
+            let first =
+                || fork.filter(|fork| fork.is_planned).map_or_else(|| theirs.ends.clone(), |fork| fork.ends);
+            let ends = self.final_ends.entry(theirs.id).or_insert_with(first);
             let end_of = |index: usize| ends.get(index).copied().unwrap_or_default();
             if theirs.ends.iter().enumerate().any(|(index, end)| *end > end_of(index)) {
-                self.still_written.insert(topic.name.clone());
+                self.left_behind.push((name.clone(), "still gets records in the source".to_owned()));
+            }
+            if let Some(group) = theirs.active_groups.first() {
+                self.left_behind
+                    .push((name.clone(), format!("the group {group} still consumes it in the source")));
             }
         }
     }

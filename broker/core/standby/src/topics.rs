@@ -1,21 +1,21 @@
 //! Creates the copies, and gives them the partitions, the settings and the lineage of their source.
 
-use crate::{Listing, SourceSetting, SourceTopic, Standing, Supervisor};
+use crate::{Listing, SourceSetting, SourceTopic, Standing, Supervisor, forks::Branches};
 use klamm_metadata::{
-    Image, Record, Resource,
+    Image, Record, Resource, Topic,
     decide::{
         Excess, Load, NewPartitions, NewTopic, Refused, TopicDefaults, apply, create_partitions,
-        create_topic, lineage,
+        create_topic,
         standby::{Mirror, Role, Stage, copy_settings, extend_lineage, is_copied_setting},
     },
 };
 use klamm_protocol::ErrorCode;
 use klamm_settings::{Layers, TOPIC, Values};
 use klamm_types::{Str, TopicId, Wall};
-use std::sync::Arc;
+use std::{collections::BTreeMap, sync::Arc};
 
 /// A larger decision would hold up the elections behind it.
-const RECORDS_PER_DECISION: usize = 2000;
+pub(crate) const RECORDS_PER_DECISION: usize = 2000;
 
 /// The settings that define which records a topic takes and keeps. The source's other defaults are its way of running
 /// brokers, such as MSK's unclean elections, so a copy has those of this cluster.
@@ -51,20 +51,31 @@ impl Supervisor {
         mut new_id: impl FnMut() -> TopicId,
         now: Wall,
     ) -> (Vec<Record>, bool) {
+        if !is_source(image, &listing.cluster) {
+            return (Vec::new(), false);
+        }
         self.listing = Some(Arc::clone(listing));
         self.topic_errors.clear();
         self.skipped_settings.retain(|name, _| listing.topics.contains_key(name));
 
         let Some(role) = Role::of(image).filter(|role| !role.is_promoted) else { return (Vec::new(), false) };
+        self.compare_defaults(listing, layers);
+
+        // The setting of a demoted cluster may still name one that it has left long ago. So it follows only a cluster
+        // that was promoted from it.
+        let demoted = Vec::from_iter(Mirror::all(image).filter(|(_, mirror)| mirror.stage == Stage::Demoted));
+        let is_successor = |topic| is_promoted_from(image, topic, listing);
         let mut records = Vec::new();
         if role.source_cluster.is_empty() {
+            if !demoted.is_empty() && !demoted.iter().any(|(topic, _)| is_successor(topic)) {
+                return (records, false);
+            }
             records.push(Role { source_cluster: listing.cluster.clone(), ..role }.record());
         }
 
         // The standby of a demoted cluster keeps the copies of deleted topics, which must not come back this way.
-        let awaits_promotion =
-            listing.is_standby && Mirror::all(image).any(|(_, mirror)| mirror.stage == Stage::Demoted);
-        let mut draft = Draft { image: image.clone(), load: Load::of(image), layers, records };
+        let awaits_promotion = listing.is_standby && !demoted.is_empty();
+        let mut draft = Draft::new(image, layers, records);
 
         for (name, theirs) in &listing.topics {
             let fresh = Mirror {
@@ -85,27 +96,65 @@ impl Supervisor {
                 Ok(None) => {}
                 Err(refused) => drop(self.topic_errors.insert(name.clone(), refused.message)),
             }
-            if draft.records.len() > RECORDS_PER_DECISION {
+            if draft.is_full() {
                 return (draft.records, true);
             }
         }
         (draft.records, false)
     }
+
+    /// After the promotion, new topics get the defaults of this cluster.
+    fn compare_defaults(&mut self, listing: &Listing, layers: Layers<'_>) {
+        let mut theirs = BTreeMap::new();
+        for settings in listing.topics.values().filter_map(|topic| topic.settings.as_ref()) {
+            let defaults = with_timestamp_limits(settings).into_iter().filter(|one| !one.is_own);
+            theirs.extend(defaults.map(|one| (one.name, one.value)));
+        }
+
+        let differences =
+            TOPIC.iter().filter(|one| INHERITED_DEFAULTS.contains(&one.name)).filter_map(|one| {
+                let (name, theirs) = (one.name, theirs.get(one.name)?);
+                let ours = layers.topic_value(one, &Values::new()).filter(|ours| ours != theirs)?;
+                Some(format!(
+                    "the default of {name} for new topics is {ours} here, and {theirs} in the source"
+                ))
+            });
+        self.differing_defaults = differences.collect();
+    }
+}
+
+/// False for what was read from the former source, while a rejoin has stored another.
+pub(crate) fn is_source(image: &Image, cluster: &Str) -> bool {
+    Role::of(image).is_none_or(|role| role.source_cluster.is_empty() || role.source_cluster == *cluster)
+}
+
+fn is_promoted_from(image: &Image, topic: &Topic, listing: &Listing) -> bool {
+    let theirs = listing.topics.get(&topic.name);
+    theirs.and_then(|theirs| Branches::of(image, topic, theirs)).is_some_and(|branches| branches.is_parent)
 }
 
 /// The records of a decision, and the image after them.
-struct Draft<'a> {
-    image: Image,
-    load: Load,
-    layers: Layers<'a>,
-    records: Vec<Record>,
+pub(crate) struct Draft<'a> {
+    pub image: Image,
+    pub load: Load,
+    pub layers: Layers<'a>,
+    pub records: Vec<Record>,
 }
 
 /// The settings that were not copied. `None` if the settings were not read.
 type Skipped = Option<Vec<String>>;
 
-impl Draft<'_> {
-    fn add(&mut self, records: Vec<Record>) -> Result<(), Refused> {
+impl<'a> Draft<'a> {
+    /// Nothing that is added may depend on the first `records`.
+    pub(crate) fn new(image: &Image, layers: Layers<'a>, records: Vec<Record>) -> Self {
+        Self { image: image.clone(), load: Load::of(image), layers, records }
+    }
+
+    pub(crate) fn is_full(&self) -> bool {
+        self.records.len() > RECORDS_PER_DECISION
+    }
+
+    pub(crate) fn add(&mut self, records: Vec<Record>) -> Result<(), Refused> {
         apply(&mut self.image, &records)?;
         self.records.extend(records);
         Ok(())
@@ -162,19 +211,13 @@ impl Draft<'_> {
 
     /// A demoted topic stops changing once the source has been promoted from it.
     fn rejoin(&mut self, name: &Str, theirs: &SourceTopic, fresh: Mirror) -> Result<(), Refused> {
-        let Some((topic, mirror)) = self.image.topic(name).zip(Mirror::of(&self.image, name)) else {
+        let Some(topic) = self.image.topic(name) else { return Ok(()) };
+        let Some(branches) = Branches::of(&self.image, topic, theirs).filter(|branches| branches.is_parent)
+        else {
             return Ok(());
         };
-        let ours = lineage(self.image.config(&Resource::topic(name.clone()))).generation();
 
-        // After an earlier switchover, an older fork names this topic too.
-        let next = theirs.lineage.forks.iter().find(|fork| fork.generation > ours);
-        if mirror.stage != Stage::Demoted || next.is_none_or(|fork| fork.parent_topic != topic.id) {
-            return Ok(());
-        }
-
-        // The tombstones that this topic lacks were written after the fork, which is stamped with its time.
-        let synced = next.map_or(fresh.synced, |fork| Wall(fork.generation));
+        let synced = branches.synced(fresh.synced);
         let records = Mirror { stage: Stage::Rejoining, synced, ..fresh }.records(&self.image, topic);
         self.add(records)
     }

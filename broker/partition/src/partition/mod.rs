@@ -123,6 +123,7 @@ impl Partition {
 
     /// Leads the partition, or applies a change of the leadership.
     pub(super) fn lead(&mut self, now: Now, leadership: Leadership, settings: ReplicaSettings) {
+        self.apply_cut(now, leadership.epoch);
         if self.defer_leadership(now, &leadership, settings) {
             return;
         }
@@ -157,6 +158,7 @@ impl Partition {
         leader: Option<BrokerId>,
         settings: ReplicaSettings,
     ) {
+        self.apply_cut(now, epoch);
         self.deferred = None;
         self.gap.stop();
         self.configure(now, settings);
@@ -183,7 +185,7 @@ impl Partition {
         self.reject_waiting();
     }
 
-    fn reject_waiting(&mut self) {
+    pub(super) fn reject_waiting(&mut self) {
         self.trim_gate();
         self.traced = UncommittedBatches::default();
         self.marker_offsets = MarkerOffsets::default();

@@ -101,6 +101,8 @@ pub(super) async fn describe_configs(
         DescribeStandby(_) => {
             Box::pin(standby::describe(call.broker.shared())).await.ok_or(ErrorCode::NotController.into())
         },
+        ExportCredentials(_) => standby::export_credentials(broker),
+        PreviewRejoin(request) => Box::pin(standby::preview_rejoin(call.broker.shared(), request.to)).await,
         StandbyPoll(report) => Box::pin(standby::serve_poll(call.broker.shared(), &report.0)).await,
     }
 }
@@ -116,7 +118,7 @@ pub(super) async fn alter_configs(
             Err(Failure::Refused(ErrorCode::NotController, _)) => return Err(NotController),
             outcome => outcome,
         },
-        AwaitPromotion(topics) => standby::await_promotion(&call.broker, &topics.0),
+        AwaitPromotion(promotion) => standby::await_promotion(&call.broker, &promotion.0),
         ChangeStandby(change) => match standby::change(call.broker.shared(), &call.controller(), change).await {
             Err(Failure::Refused(ErrorCode::NotController, _)) => return Err(NotController),
             outcome => outcome,

@@ -2,19 +2,19 @@
 
 use crate::mutants;
 use crate::state::Node;
-use klamm_log::{CleanupPolicy, LogConfig, Mirroring, RestoredLog, RetentionFrom, Tiering};
+use klamm_log::{CleanupPolicy, LogConfig, LogCut, Mirroring, RestoredLog, RetentionFrom, Tiering};
 use klamm_metadata::{
     Delta, Image, Partition, Resource, ResourceKind, Topic,
     decide::{
         Origin, RestoredPartition, hidden, is_internal, restored_at,
-        standby::{Mirror, Stage},
+        standby::{Cut, Mirror, Stage},
         waits_for_disk,
     },
 };
 use klamm_partition::{Assignment, ReplicaSpec, Role};
 use klamm_replication::{Durability, Leadership, Member, PartitionEpoch, ReplicaSettings};
 use klamm_settings::{TimestampType, TopicSettings, keys};
-use klamm_types::{BrokerId, PartitionIndex, TopicId, TopicIdPartition, TopicPartition};
+use klamm_types::{BrokerId, CutTopic, PartitionIndex, TopicId, TopicIdPartition, TopicPartition};
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
@@ -71,7 +71,7 @@ impl LocalReplicas<'_> {
                     role: self.role(partition),
                     assignment: self.assignment(partition),
                     settings: self.replica_settings(&topic.name, &settings, index, partition),
-                    config: self.with_restored(&config, topic, index),
+                    config: self.with_cut(self.with_restored(&config, topic, index), topic, index),
                 });
             }
         }
@@ -100,8 +100,10 @@ impl LocalReplicas<'_> {
         match Mirror::of(self.image, &topic.name).map(|mirror| mirror.stage) {
             None if Mirror::is_malformed(self.image, &topic.name) => Mirroring::Frozen,
             None | Some(Stage::Promoted) => Mirroring::Off,
-            Some(Stage::Following) => Mirroring::Following,
-            Some(Stage::Promoting | Stage::FailingOver | Stage::Rejoining) => Mirroring::Frozen,
+            Some(Stage::Following | Stage::Saving) => Mirroring::Following,
+            Some(Stage::Promoting | Stage::FailingOver | Stage::Rejoining | Stage::Saved) => {
+                Mirroring::Frozen
+            }
             Some(Stage::Aborting) => Mirroring::Aborting,
             Some(Stage::Demoted) => Mirroring::Demoted,
         }
@@ -129,6 +131,16 @@ impl LocalReplicas<'_> {
         let restored = RestoredLog { start, end, newest, is_local, tail_end, is_copying };
         let restored = (is_copying || !is_local).then_some(restored);
         Arc::new(LogConfig { restored, restored_at: restored_at(settings), ..LogConfig::clone(config) })
+    }
+
+    /// A topic that saves the records of a cut has the same fact, and keeps them.
+    fn with_cut(&self, config: Arc<LogConfig>, topic: &Topic, index: PartitionIndex) -> Arc<LogConfig> {
+        match Cut::of(self.image, &topic.name, index).filter(|_| CutTopic::parse(&topic.name).is_none()) {
+            Some(Cut { from, epoch, .. }) => {
+                Arc::new(LogConfig { cut: Some(LogCut { from, epoch }), ..LogConfig::clone(&config) })
+            }
+            None => config,
+        }
     }
 
     /// The led partitions with a replica on one of `brokers`. These brokers may join an ISR now, or may not any more.
@@ -231,6 +243,7 @@ impl LocalReplicas<'_> {
             restored: None,
             restored_at: None,
             mirroring: Mirroring::Off,
+            cut: None,
             producers_max: self
                 .image
                 .layers(self.node.id, self.node.settings.values())

@@ -5,14 +5,22 @@ use klamm_audit::AuditLog;
 use klamm_auth::session::Client;
 use klamm_client::{ClientError, Connection};
 use klamm_coordinator_runtime::{CoordinatorLog, outcome_of};
-use klamm_metadata::decide::{RestoreRequest, SCHEMAS, keeps_schemas, lineage};
+use klamm_metadata::{
+    Topic,
+    decide::{
+        RestoreRequest, SCHEMAS, keeps_schemas, lineage,
+        standby::{Mirror, Stage},
+    },
+};
 use klamm_partition::Partition;
 use klamm_protocol::ErrorCode;
 use klamm_records::Batch;
 use klamm_registry_server::{Host, Leader, LogChunk, Position};
 use klamm_security::acl::{self, Operation, Resource};
 use klamm_storage::{Limit, read_slice};
-use klamm_types::{BrokerId, Bytes, FileSlice, LeaderEpoch, Offset, PartitionIndex, TopicIdPartition};
+use klamm_types::{
+    BrokerId, Bytes, CutTopic, FileSlice, LeaderEpoch, Offset, PartitionIndex, TopicIdPartition,
+};
 use klamm_world::BoxFuture;
 use std::sync::Arc;
 
@@ -30,10 +38,18 @@ impl Host for Broker {
     }
 
     fn leader(&self) -> Option<Leader> {
+        leader_of(self.metadata.image().topic(SCHEMAS)?)
+    }
+
+    fn leaders_of_cuts(&self) -> Vec<(u64, Leader)> {
         let image = self.metadata.image();
-        let topic = image.topic(SCHEMAS)?;
-        let partition = topic.partition(PARTITION)?;
-        Some(Leader { topic: topic.id, id: partition.leader, epoch: partition.leader_epoch })
+        let saved = image.topics().filter_map(|topic| {
+            let cut = CutTopic::parse(&topic.name).filter(|cut| cut.origin == SCHEMAS)?;
+            let is_saving =
+                Mirror::of(&image, &topic.name).is_some_and(|mirror| mirror.stage == Stage::Saving);
+            Some((cut.rejoin, leader_of(topic).filter(|_| !is_saving)?))
+        });
+        saved.collect()
     }
 
     fn keeps_records(&self) -> bool {
@@ -121,6 +137,11 @@ impl Broker {
     pub(crate) fn has_registry(&self) -> bool {
         self.node.settings.read(klamm_settings::keys::KLAMM_REGISTRY_LISTENER).is_some()
     }
+}
+
+fn leader_of(topic: &Topic) -> Option<Leader> {
+    let partition = topic.partition(PARTITION)?;
+    Some(Leader { topic: topic.id, id: partition.leader, epoch: partition.leader_epoch })
 }
 
 fn log_of(broker: &Broker, leader: Leader) -> CoordinatorLog {

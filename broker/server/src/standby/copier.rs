@@ -192,7 +192,7 @@ fn follow_image(broker: &Broker, image: &Image) {
     }
 }
 
-fn position_of(
+pub(super) fn position_of(
     shard: &mut Shard,
     id: TopicIdPartition,
     epoch: LeaderEpoch,
@@ -303,7 +303,7 @@ async fn find_leaders(broker: &Arc<Broker>, shutdown: &ShutdownSignal) {
 }
 
 async fn ask_metadata(broker: &Broker, names: Vec<Str>) -> Result<Metadata, SourceError> {
-    let client = broker.standby.source.client(&broker.node).await?;
+    let client = broker.standby.source.client(broker).await?;
     Ok(client.metadata(Some(&names)).await?)
 }
 
@@ -311,7 +311,7 @@ async fn ask_bounds(broker: &Broker, due: &[Due]) -> Result<BTreeMap<PartitionKe
     if due.is_empty() {
         return Ok(BTreeMap::new());
     }
-    let client = broker.standby.source.client(&broker.node).await?;
+    let client = broker.standby.source.client(broker).await?;
     let keys = Vec::from_iter(due.iter().map(|one| one.key.clone()));
 
     let bounds = client.watermarks(&keys).await?;

@@ -137,7 +137,7 @@ impl Fetcher {
     async fn copy(&mut self, asked: &Asked, wanted: Wanted, rate: u64) -> Result<(), SourceError> {
         let broker = Arc::clone(&self.broker);
         let node = &broker.node;
-        let client = broker.standby.source.client(node).await?;
+        let client = broker.standby.source.client(&broker).await?;
 
         let is_incremental = self.session.is_incremental();
         let request = FetchRequest {
@@ -292,7 +292,7 @@ impl Fetcher {
     }
 }
 
-fn answer_of(data: PartitionData, made: Mono) -> Result<Answer, ErrorCode> {
+pub(super) fn answer_of(data: PartitionData, made: Mono) -> Result<Answer, ErrorCode> {
     match ErrorCode::from_code(data.error_code).unwrap_or(ErrorCode::UnknownServerError) {
         ErrorCode::None => Ok(Answer {
             records: data.records.as_ref().and_then(|records| records.bytes()).cloned().unwrap_or_default(),
@@ -304,7 +304,7 @@ fn answer_of(data: PartitionData, made: Mono) -> Result<Answer, ErrorCode> {
     }
 }
 
-fn append_to_log(
+pub(super) fn append_to_log(
     shard: &mut Shard,
     id: TopicIdPartition,
     append: MirrorAppend,

@@ -1,22 +1,29 @@
-//! Commits the offsets that the active controller has released, at the coordinators of this broker.
+//! Commits the offsets that the active controller has released, at the coordinators of this broker. In a rejoin
+//! these first drop their own.
 
 use crate::{group::Groups, state::Broker};
 use futures::future::join_all;
-use klamm_group::{Context, CopyResponse, Request, ShareRequest, ShareResponse, SourceOffset, SourceOffsets};
+use klamm_group::{
+    Context, CopyResponse, OwnOffsets, Request, ShareRequest, ShareResponse, SourceOffset, SourceOffsets,
+};
 use klamm_metadata::{
     Image,
     decide::{
         CONSUMER_OFFSETS,
-        standby::{Mirror, Stage},
+        standby::{Mirror, Rejoin, RejoinStep, Stage},
     },
 };
 use klamm_protocol::{ErrorCode, Refused};
 use klamm_settings::SHARE_VERSION;
 use klamm_share::Operation;
 use klamm_share_runtime::ask_until;
-use klamm_standby::{GroupOffsets, GroupOutcome, Position};
-use klamm_types::{LeaderEpoch, Mono, Offset, PartitionIndex, Str, TopicId, TopicIdPartition};
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use klamm_standby::{GroupOffsets, GroupOutcome, Position, mutants};
+use klamm_types::{LeaderEpoch, Mono, Offset, PartitionIndex, Str, TopicId, TopicIdPartition, Uuid};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
 
 /// A group that needs longer is tried again after the next report.
 const COMMIT_MAX: Duration = Duration::from_secs(5);
@@ -75,6 +82,44 @@ impl GroupCopier {
         }
         outcomes
     }
+
+    /// Returns the rejoin that asks for it, and the coordinators that are done, with their epochs.
+    pub(super) async fn drop_own_offsets(
+        &mut self,
+        broker: &Arc<Broker>,
+    ) -> Option<(u64, BTreeMap<i32, i32>)> {
+        let image = broker.metadata.image();
+        let rejoin = Rejoin::last(&image).filter(|rejoin| rejoin.step == RejoinStep::DroppingOffsets)?;
+        let copies = Mirror::all(&image)
+            .filter(|(_, mirror)| matches!(mirror.stage, Stage::Following | Stage::Rejoining));
+        let copies = copies.filter(|_| !mutants::KeepOwnOffsets.active());
+        let topics = Arc::new(BTreeSet::from_iter(copies.map(|(topic, _)| topic.name.clone())));
+        drop(image);
+        self.copied.clear();
+
+        let deadline = broker.node.now().plus(COMMIT_MAX);
+        let drops = broker.groups.partitions().into_iter().map(|index| {
+            broker.node.world.deadline(deadline, drop_at_coordinator(broker, index, Arc::clone(&topics)))
+        });
+        Some((rejoin.id, join_all(drops).await.into_iter().flatten().flatten().collect()))
+    }
+}
+
+async fn drop_at_coordinator(
+    broker: &Arc<Broker>,
+    index: PartitionIndex,
+    topics: Arc<BTreeSet<Str>>,
+) -> Option<(i32, i32)> {
+    let epoch = broker.groups.coordinators.log(index)?.epoch;
+    let OwnOffsets(left) =
+        broker.groups.ask_partition(index, Context::default(), Request::DropOwnOffsets(topics)).await;
+
+    // A share group with members cannot lose its state. Only a forced rejoin finds one.
+    for shared in left.ok()?.into_iter().filter(|shared| !shared.has_members) {
+        let topics = shared.partitions.iter().map(|(topic, _)| *topic).collect();
+        Coordinator { broker, index, group: shared.group }.delete_start_offsets(topics).await.ok()?;
+    }
+    Some((index.0, epoch.0))
 }
 
 /// Leaves out promoted topics, whose consumers may have committed here by now.
@@ -165,6 +210,22 @@ impl Coordinator<'_> {
     async fn ask_share(&self, request: ShareRequest) -> ShareResponse {
         let request = Request::Share(self.group.clone(), request);
         self.broker.groups.ask_partition(self.index, Context::default(), request).await
+    }
+
+    /// The steps are those of DeleteShareGroupOffsets.
+    async fn delete_start_offsets(&self, topics: BTreeSet<Uuid>) -> Result<(), Refused> {
+        let partitions =
+            self.ask_share(ShareRequest::BeginDeletion(Some(topics.clone()))).await.0?.partitions;
+        let deletion = |(topic, index)| {
+            (TopicIdPartition { topic: TopicId(topic), partition: PartitionIndex(index) }, Operation::Delete)
+        };
+
+        let deadline = self.broker.node.now().plus(COMMIT_MAX);
+        let operations = partitions.into_iter().map(deletion).collect();
+        for answer in ask_until(self.broker.clone(), &self.group, operations, deadline).await {
+            answer?;
+        }
+        self.ask_share(ShareRequest::Deleted(topics)).await.0.map(drop)
     }
 
     /// The steps are those of AlterShareGroupOffsets.

@@ -1,29 +1,38 @@
 //! The tasks of a standby cluster. `broker/core/standby` has the rules, and `docs/internals/standby.md` the protocol.
 //!
 //! Each broker copies the partitions that it leads (`copier`, `fetcher`), reports them to the active controller
-//! (`poll`), and commits the offsets that it gets in return (`groups`). The active controller reads the source
-//! (`survey`, `sample`, `source_groups`), and decides (`supervise`).
+//! (`poll`), and commits the offsets that it gets in return (`groups`). In a rejoin it saves the records that are cut
+//! (`saver`). The active controller reads the source (`survey`, `access`, `sample`, `source_groups`), and decides
+//! (`supervise`, `commands`).
 
+mod access;
+mod commands;
 mod copier;
 mod fetcher;
 mod groups;
 mod poll;
 mod sample;
+mod saver;
 mod source;
 mod source_groups;
 mod supervise;
 mod survey;
 
-pub(crate) use poll::{begin, describe, summary};
-pub(crate) use supervise::{await_promotion, change, serve_poll};
+pub(crate) use access::export_credentials;
+pub(crate) use commands::{await_promotion, change};
+pub(crate) use poll::{begin, describe, preview_rejoin, summary};
+pub(crate) use supervise::serve_poll;
 
 use crate::state::Broker;
-use klamm_metadata::{Image, decide::standby::Role};
+use klamm_metadata::{
+    Image,
+    decide::standby::{Role, TopicPattern},
+};
 use klamm_net::ShutdownSignal;
 use klamm_protocol::{ErrorCode, Refused};
 use klamm_settings::{Settings, keys};
 use klamm_standby::{Selection, Supervisor};
-use klamm_types::Mono;
+use klamm_types::{CutTopic, Mono};
 use parking_lot::Mutex;
 use std::sync::Arc;
 use tokio::sync::Notify;
@@ -61,14 +70,17 @@ impl Standby {
     /// # Errors
     /// `POLICY_VIOLATION` if it could take the name of a topic of the source.
     pub(crate) fn check_new_topic(&self, image: &Image, name: &str) -> Result<(), Refused> {
-        if !Role::is_standby(image) || self.selection.excludes(name) || image.topic(name).is_some() {
-            return Ok(());
-        }
-
-        let text = format!(
-            "this cluster is a standby: create {name} in its source, or add it to {}",
-            keys::KLAMM_STANDBY_EXCLUDE_TOPICS.name
-        );
+        let is_own = || self.selection.excludes(name) || TopicPattern::is_promoted(image, name);
+        let text = match CutTopic::parse(name) {
+            _ if image.topic(name).is_some() => return Ok(()),
+            Some(_) => format!("only a rejoin creates topics whose names begin with {}", CutTopic::PREFIX),
+            None if !Role::is_standby(image) || is_own() => return Ok(()),
+            None => format!(
+                "this cluster is a standby: create {name} in its source, promote a pattern that matches it, or add it \
+                 to {}",
+                keys::KLAMM_STANDBY_EXCLUDE_TOPICS.name
+            ),
+        };
         Err(Refused::new(ErrorCode::PolicyViolation, text))
     }
 }
@@ -80,11 +92,11 @@ impl Standby {
 pub(crate) fn check_settings(settings: &Settings) -> Result<(), source::SettingsError> {
     Selection::of(settings)?;
 
-    let Some(addresses) = source::addresses(settings) else { return Ok(()) };
+    let Some(addresses) = source::configured(settings) else { return Ok(()) };
     source::parse_addresses(&addresses).map(drop)
 }
 
-/// In a cluster that has never been a standby, the only task waits for `klamm standby demote`.
+/// In a cluster that has never been a standby, the only task waits for `klamm standby demote` or `rejoin`.
 pub(crate) fn start(broker: &Arc<Broker>, shutdown: &ShutdownSignal) {
     let signal = shutdown.clone();
     broker.spawn_until("standby", shutdown, |broker| async move {
@@ -93,6 +105,7 @@ pub(crate) fn start(broker: &Arc<Broker>, shutdown: &ShutdownSignal) {
         broker.spawn_until("standby supervisor", &signal, supervise::run);
         if broker.node.settings.is_broker() {
             broker.spawn_until("standby poll", &signal, poll::run);
+            broker.spawn_until("standby saver", &signal, saver::run);
             broker.spawn_until("standby copier", &signal, |broker| copier::run(broker, signal.clone()));
         }
     });

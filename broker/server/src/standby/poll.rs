@@ -1,14 +1,15 @@
 //! A broker reports its copies to the active controller, and carries out the orders in the answer.
 
-use super::{copier::Phase, groups::GroupCopier, source, supervise};
+use super::{commands, copier::Phase, groups::GroupCopier, source, supervise};
 use crate::state::Broker;
-use klamm_evidence::{Standby, StandbyProblem, StandbyRole};
+use klamm_evidence::{RejoinPreview, Standby, StandbyProblem, StandbyRole};
 use klamm_metadata::{
     Image,
     decide::{hidden::Value, standby::Role},
 };
 use klamm_partition::MirrorLog;
-use klamm_private::StandbyPoll;
+use klamm_private::{Outcome, StandbyPoll};
+use klamm_protocol::{ErrorCode, Refused};
 use klamm_standby::{OpenTransactions, Orders, PartitionReport, Report};
 use klamm_types::{Mono, TopicId};
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
@@ -25,7 +26,8 @@ const TROUBLE_COUNTS_AFTER: Duration = Duration::from_secs(10);
 const SUMMARY_LASTS: Duration = Duration::from_secs(30);
 
 async fn ask(broker: &Arc<Broker>, report: Report) -> Option<Orders> {
-    let deadline = broker.node.now().plus(broker.controller.stretch(TIMEOUT));
+    let timeout = if report.previews.is_some() { TIMEOUT + commands::SURVEY_MAX } else { TIMEOUT };
+    let deadline = broker.node.now().plus(broker.controller.stretch(timeout));
     if broker.controller.leadership().active {
         return broker
             .node
@@ -48,12 +50,12 @@ async fn ask(broker: &Arc<Broker>, report: Report) -> Option<Orders> {
 pub(crate) async fn begin(broker: &Arc<Broker>) -> Result<(), String> {
     let image = broker.metadata.image();
     let is_new = Role::may_begin(&image) || (Role::is_standby(&image) && source::is_unknown(&image));
-    if is_new && source::addresses(&broker.node.settings).is_some() {
+    if is_new && source::configured(&broker.node.settings).is_some() {
         source::check_protection(&broker.node, source::protection(&broker.node).await)?;
     }
     drop(image);
 
-    while source::addresses(&broker.node.settings).is_some() && Role::may_begin(&broker.metadata.image()) {
+    while source::configured(&broker.node.settings).is_some() && Role::may_begin(&broker.metadata.image()) {
         ask(broker, Report { begins: true, ..Report::default() }).await;
         broker.metadata.wait_until(broker.node.now().plus(INTERVAL), |image| !Role::may_begin(image)).await;
     }
@@ -67,6 +69,7 @@ pub(super) async fn run(broker: Arc<Broker>) {
         let seen = broker.metadata.image().position;
         let asked = broker.node.now();
         add_partitions(&broker, &mut report).await;
+        report.dropped = groups.drop_own_offsets(&broker).await;
 
         let mut interval = INTERVAL;
         if let Some(orders) = ask(&broker, std::mem::take(&mut report)).await {
@@ -112,10 +115,14 @@ async fn add_partitions(broker: &Broker, report: &mut Report) {
     let age = |time: Mono| now.since(time).as_millis() as u64;
     let mut copies = broker.standby.copies.lock();
 
-    for MirrorLog { id, epoch, committed, stable, end, open_transactions, is_final } in logs {
+    for MirrorLog { id, epoch, start, local_start, committed, stable, end, open_transactions, is_final } in
+        logs
+    {
         let open = open_transactions.iter().map(|one| (one.producer.0, one.first.0));
         let mut one = PartitionReport {
             epoch: epoch.0,
+            start: start.0,
+            local_start: local_start.0,
             end: committed.0,
             stable: stable.0,
             open_transactions: open_transactions.len() as u64,
@@ -148,7 +155,7 @@ async fn add_partitions(broker: &Broker, report: &mut Report) {
 pub(crate) fn summary(broker: &Broker, image: &Image) -> Option<Standby> {
     let role = Role::of(image).filter(|_| broker.node.settings.is_broker())?;
     let role = if role.is_promoted { StandbyRole::Promoted } else { StandbyRole::Standby };
-    let source = source::addresses(&broker.node.settings).map(|text| text.to_string());
+    let source = source::addresses(broker).map(|text| text.to_string());
 
     let known = broker.standby.summary.lock().clone().filter(|(_, status)| status.role == role);
     let Some((asked, status)) = known else { return Some(Standby { role, source, ..Standby::default() }) };
@@ -168,11 +175,19 @@ pub(crate) fn summary(broker: &Broker, image: &Image) -> Option<Standby> {
 
 /// The whole status. `None` if the active controller does not answer.
 pub(crate) async fn describe(broker: &Arc<Broker>) -> Option<Standby> {
-    let source = source::addresses(&broker.node.settings).map(|text| text.to_string());
+    let source = source::addresses(broker).map(|text| text.to_string());
     if Role::of(&broker.metadata.image()).is_none() {
         return Some(Standby { source, ..Standby::default() });
     }
 
     let orders = ask(broker, Report { describes: true, ..Report::default() }).await?;
     Some(Standby { source, ..orders.status })
+}
+
+pub(crate) async fn preview_rejoin(broker: &Arc<Broker>, to: Option<String>) -> Outcome<RejoinPreview> {
+    let orders = ask(broker, Report { previews: Some(to.unwrap_or_default()), ..Report::default() }).await;
+    let preview = orders.ok_or(ErrorCode::NotController)?.preview;
+
+    let preview = preview.unwrap_or_else(|| Err("the active controller is too old for a rejoin".to_owned()));
+    Ok(preview.map_err(|reason| Refused::new(ErrorCode::PolicyViolation, reason))?)
 }

@@ -1,11 +1,14 @@
 //! The client with which a node reaches the source.
 
-use crate::state::{Node, protection};
+use crate::state::{Broker, Node, protection};
 use klamm_auth::{ClientSettings, follow_password};
 use klamm_client::ClientError;
 use klamm_metadata::{
     Image,
-    decide::{Protection, standby::Role},
+    decide::{
+        Protection,
+        standby::{Role, SourceAddress},
+    },
 };
 use klamm_sdk::Cluster;
 use klamm_settings::{Settings, keys, parse_properties};
@@ -22,14 +25,15 @@ const RENEW_AFTER: Duration = Duration::from_secs(20);
 
 #[derive(Debug, thiserror::Error)]
 pub(super) enum SourceError {
-    #[error("this cluster has no source, because klamm.standby.bootstrap.servers is not set")]
+    #[error("this cluster has no source: name one with `klamm standby rejoin --to HOST:PORT`")]
     NotSet,
     #[error("the settings for the source cannot be used: {0}")]
     Settings(#[from] SettingsError),
     #[error("the source cannot be read: {0}")]
     Client(#[from] ClientError),
     #[error(
-        "the address of the source leads to the cluster {found}, not to {expected}; that needs a new standby"
+        "the address of the source leads to the cluster {found}, not to {expected}; `klamm standby rejoin` follows \
+         another one"
     )]
     OtherCluster { found: Str, expected: Str },
     #[error("the address of the source leads to this cluster itself")]
@@ -62,12 +66,25 @@ pub(crate) enum SettingsError {
 
 #[derive(Default)]
 pub(super) struct Source {
-    /// With the time of its creation.
-    client: Mutex<Option<(Mono, Cluster)>>,
+    /// With the time of its creation, and its addresses.
+    client: Mutex<Option<(Mono, Str, Cluster)>>,
 }
 
-pub(super) fn addresses(settings: &Settings) -> Option<Str> {
+pub(super) fn configured(settings: &Settings) -> Option<Str> {
     settings.read(keys::KLAMM_STANDBY_BOOTSTRAP_SERVERS).filter(|text| !text.trim().is_empty())
+}
+
+pub(super) fn addresses(broker: &Broker) -> Option<Str> {
+    SourceAddress::of(&broker.metadata.image(), configured(&broker.node.settings).unwrap_or_default())
+}
+
+pub(super) async fn connect(node: &Node, addresses: &str) -> Result<Cluster, SourceError> {
+    let bootstrap = parse_addresses(addresses)?;
+    let ClientSettings { tls, login } = read_credentials(node).await?;
+    let client_id = format!("{}{}", super::CLIENT_ID_PREFIX, node.id).into();
+
+    let settings = klamm_client::Settings { bootstrap, tls, login, client_id, timeout: TIMEOUT };
+    Ok(Cluster::new(node.world.clone(), settings))
 }
 
 pub(super) fn parse_addresses(text: &str) -> Result<Vec<(String, u16)>, SettingsError> {
@@ -75,25 +92,20 @@ pub(super) fn parse_addresses(text: &str) -> Result<Vec<(String, u16)>, Settings
 }
 
 impl Source {
-    pub(super) async fn client(&self, node: &Node) -> Result<Cluster, SourceError> {
+    pub(super) async fn client(&self, broker: &Broker) -> Result<Cluster, SourceError> {
+        let addresses = addresses(broker).ok_or(SourceError::NotSet)?;
         let known = self.client.lock().clone();
-        if let Some((_, client)) = known {
+        if let Some((.., client)) = known.filter(|(_, known, _)| *known == addresses) {
             return Ok(client);
         }
 
-        let addresses = addresses(&node.settings).ok_or(SourceError::NotSet)?;
-        let bootstrap = parse_addresses(&addresses)?;
-        let ClientSettings { tls, login } = read_credentials(node).await?;
-        let client_id = format!("{}{}", super::CLIENT_ID_PREFIX, node.id).into();
-
-        let settings = klamm_client::Settings { bootstrap, tls, login, client_id, timeout: TIMEOUT };
-        let client = Cluster::new(node.world.clone(), settings);
-        *self.client.lock() = Some((node.now(), client.clone()));
+        let client = connect(&broker.node, &addresses).await?;
+        *self.client.lock() = Some((broker.node.now(), addresses, client.clone()));
         Ok(client)
     }
 
     pub(super) fn note_failure(&self, now: Mono) {
-        self.client.lock().take_if(|(created, _)| now.since(*created) > RENEW_AFTER);
+        self.client.lock().take_if(|(created, ..)| now.since(*created) > RENEW_AFTER);
     }
 }
 

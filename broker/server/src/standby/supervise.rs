@@ -1,37 +1,31 @@
-//! The active controller's part: its rounds through the source, the reports of the brokers, and the commands.
+//! The active controller's part: its rounds through the source, and the reports of the brokers.
 
 use super::{
+    access::AccessReader,
+    commands,
     source::{self, SourceError},
-    survey::{self, Survey},
+    survey::Survey,
 };
 use crate::{group::Groups, state::Broker};
-use klamm_broker_controller::{Controller, Decision, NotController, random_id};
+use klamm_broker_controller::{Decision, NotController, random_id};
 use klamm_metadata::{
     Image,
-    decide::{
-        CONSUMER_OFFSETS, Extent, Protection,
-        standby::{Mirror, Role, Stage},
-    },
+    decide::{CONSUMER_OFFSETS, Extent, Protection, standby::Role},
 };
-use klamm_private::{ChangeStandby, Failure, Outcome, StandbyAction};
+use klamm_private::{Failure, Outcome};
 use klamm_protocol::{ErrorCode, Refused};
 use klamm_sdk::Cluster;
 use klamm_settings::keys;
-use klamm_standby::{Change, FORCED, Listing, Orders, Report, Supervisor};
-use klamm_types::{BrokerId, Now, Str, TopicId};
+use klamm_standby::{Listing, Orders, Report, SourceAccess, Supervisor};
+use klamm_types::{BrokerId, Now, TopicId};
 use parking_lot::MutexGuard;
 use std::{sync::Arc, time::Duration};
 
 /// The longest pause after a failed round, and during a planned promotion.
 const SHORT_PAUSE: Duration = Duration::from_secs(1);
 
-const PROMOTION_WAIT: Duration = Duration::from_secs(3);
-
-/// A failover waits this long for a sign of life from the source.
-const PROBE_MAX: Duration = Duration::from_secs(3);
-
 /// Forgets what an earlier leadership of this node has known.
-fn supervisor(broker: &Broker) -> MutexGuard<'_, Supervisor> {
+pub(super) fn supervisor(broker: &Broker) -> MutexGuard<'_, Supervisor> {
     let epoch = broker.controller.leadership().epoch;
     let mut supervisor = broker.standby.supervisor.lock();
     if supervisor.epoch != epoch {
@@ -40,7 +34,7 @@ fn supervisor(broker: &Broker) -> MutexGuard<'_, Supervisor> {
     supervisor
 }
 
-fn now(broker: &Broker) -> Now {
+pub(super) fn now(broker: &Broker) -> Now {
     Now { mono: broker.node.now(), wall: broker.node.world.clock.majority_time() }
 }
 
@@ -59,14 +53,15 @@ async fn run_rounds(broker: &Arc<Broker>) {
     let node = &broker.node;
     let interval = node.settings.read(keys::KLAMM_STANDBY_INTERVAL_MS);
     let mut survey = Survey::default();
+    let mut access = AccessReader::default();
     let mut failures = 0;
 
     loop {
-        if source::addresses(&node.settings).is_none() {
+        if source::addresses(broker).is_none() {
             super::wait_for(broker, Role::is_standby).await;
         }
 
-        match round(broker, &mut survey).await {
+        match round(broker, &mut survey, &mut access).await {
             Ok(()) => {
                 failures = 0;
                 supervisor(broker).note_error(None);
@@ -90,11 +85,13 @@ async fn run_rounds(broker: &Arc<Broker>) {
     }
 }
 
-async fn round(broker: &Arc<Broker>, survey: &mut Survey) -> Result<(), SourceError> {
-    let client = broker.standby.source.client(&broker.node).await?;
-    if source::is_unknown(&broker.metadata.image())
-        && !broker.node.settings.read(keys::KLAMM_STANDBY_ACCEPT_OPEN)
-    {
+async fn round(
+    broker: &Arc<Broker>,
+    survey: &mut Survey,
+    access: &mut AccessReader,
+) -> Result<(), SourceError> {
+    let client = broker.standby.source.client(broker).await?;
+    if source::is_unknown(&broker.metadata.image()) {
         inherit_protection(broker, &client).await?;
     }
     let is_strict = supervisor(broker).is_promoting(broker.node.now());
@@ -104,18 +101,44 @@ async fn round(broker: &Arc<Broker>, survey: &mut Survey) -> Result<(), SourceEr
     let listing = Arc::new(listing);
     while copy_topics(broker, Arc::clone(&listing)).await == Ok(true) {}
 
+    // A revocation does not wait for a sample, nor the offsets for the access.
     let groups = supervisor(broker).known_groups();
+    let mut read = Ok(());
+    if Role::is_standby(&broker.metadata.image()) {
+        match access.read(broker, &client, &metadata, groups.clone(), is_strict).await {
+            Ok(access) => copy_access(broker, access).await,
+            Err(error) => read = Err(error.into()),
+        }
+    }
+
     let sample = super::sample::read(broker, &client, &metadata, &listing, began, is_strict, groups).await?;
     supervisor(broker).take_sample(&broker.metadata.image(), &listing, sample);
+    read
+}
 
-    if let Some(principals) = survey.compare_principals(broker, &client).await {
-        supervisor(broker).principals = principals;
+async fn copy_access(broker: &Arc<Broker>, access: SourceAccess) {
+    let access = Arc::new(access);
+    loop {
+        let (shared, access) = (Arc::clone(broker), Arc::clone(&access));
+        let decide = move |image: &Image| {
+            let node = &shared.node;
+            let layers = image.layers(node.id, node.settings.values());
+            let (records, answer) =
+                supervisor(&shared).copy_access(image, &access, layers, || random_id(&node.world));
+            Decision { records, answer }
+        };
+        if broker.controller.decide(decide).await != Ok(true) {
+            return;
+        }
     }
-    Ok(())
 }
 
 /// Runs before the first topic is copied. Only a source without an authorizer answers `SECURITY_DISABLED`.
-async fn inherit_protection(broker: &Arc<Broker>, client: &Cluster) -> Result<(), SourceError> {
+pub(super) async fn inherit_protection(broker: &Arc<Broker>, client: &Cluster) -> Result<(), SourceError> {
+    if broker.node.settings.read(keys::KLAMM_STANDBY_ACCEPT_OPEN) {
+        return Ok(());
+    }
+
     let has_authorizer = match client.acls().await {
         Err(error) if error.code() == Some(ErrorCode::SecurityDisabled) => false,
         Err(error) if error.code() != Some(ErrorCode::ClusterAuthorizationFailed) => return Err(error.into()),
@@ -125,7 +148,9 @@ async fn inherit_protection(broker: &Arc<Broker>, client: &Cluster) -> Result<()
     let protection = Protection { authorization, ..source::protection(&broker.node).await };
     source::check_protection(&broker.node, protection).map_err(SourceError::Unprotected)?;
 
-    if let Some(record) = protection.record() {
+    if let Some(record) =
+        protection.record().filter(|_| Protection::inherited(&broker.metadata.image()) != protection)
+    {
         // After a lost leadership the round copies nothing, and the next controller asks again.
         let _ =
             broker.controller.decide(move |_: &Image| Decision { records: vec![record], answer: () }).await;
@@ -162,6 +187,11 @@ pub(super) async fn serve_report(broker: &Arc<Broker>, report: Report) -> Result
         let status = supervisor(broker).status(&broker.metadata.image(), broker.node.now());
         return Ok(Orders { status, ..Orders::default() });
     }
+    if let Some(to) = &report.previews {
+        let preview =
+            commands::preview_rejoin(broker, Some(to.as_str().into()).filter(|_| !to.is_empty())).await;
+        return Ok(Orders { preview: Some(preview.map_err(|refused| refused.message)), ..Orders::default() });
+    }
     if report.begins {
         let random = broker.node.world.random_u64();
         let begin = move |image: &Image| {
@@ -178,7 +208,11 @@ pub(super) async fn serve_report(broker: &Arc<Broker>, report: Report) -> Result
     let shared = Arc::clone(broker);
     let advance = move |image: &Image| {
         let layers = image.layers(shared.node.id, shared.node.settings.values());
-        Decision { records: supervisor(&shared).advance_stages(image, layers, now(&shared)), answer: () }
+        let new_id = || TopicId(random_id(&shared.node.world));
+        Decision {
+            records: supervisor(&shared).advance_stages(image, layers, new_id, now(&shared)),
+            answer: (),
+        }
     };
     let is_due = !advance(&broker.metadata.image()).records.is_empty();
     if is_due {
@@ -189,85 +223,4 @@ pub(super) async fn serve_report(broker: &Arc<Broker>, report: Report) -> Result
     let coordinator_of =
         |group: &str| Some(image.partition(CONSUMER_OFFSETS, Groups::partition_of(&image, group)?)?.leader);
     Ok(supervisor(broker).orders(&image, sender, coordinator_of, broker.node.now()))
-}
-
-fn promote(broker: &Broker, image: &Image, topics: &[Str], is_planned: bool) -> Result<Change, Refused> {
-    let now = now(broker);
-    let mut supervisor = supervisor(broker);
-    let was_promoting = supervisor.is_promoting(now.mono);
-
-    let change = supervisor.promote_topics(image, topics, is_planned, now)?;
-    if supervisor.is_promoting(now.mono) && !was_promoting {
-        broker.standby.round_is_due.notify_one();
-    }
-    Ok(change)
-}
-
-/// Runs on the active controller. Returns nothing once the promotion can begin.
-pub(crate) fn await_promotion(broker: &Broker, topics: &[Str]) -> Outcome<Vec<String>> {
-    let change = promote(broker, &broker.metadata.image(), topics, true)?;
-    Ok(if change.records.is_empty() { change.waits_for } else { Vec::new() })
-}
-
-/// Refuses to begin a failover after which both clusters would take records.
-async fn check_source_is_lost(broker: &Broker, topics: &[Str]) -> Result<(), Refused> {
-    if promote(broker, &broker.metadata.image(), topics, false)?.records.is_empty() {
-        return Ok(());
-    }
-
-    let node = &broker.node;
-    let probe = node.world.deadline(node.now().plus(PROBE_MAX), survey::is_primary(broker, topics));
-    if !matches!(probe.await, Ok(Ok(true))) {
-        return Ok(());
-    }
-    Err(Refused::new(
-        ErrorCode::PolicyViolation,
-        "the source is alive, so both clusters would take records. `klamm standby promote` switches over without a \
-         loss; --force fails over anyway",
-    ))
-}
-
-/// Runs on the active controller. Returns what the command still waits for.
-pub(crate) async fn change(
-    broker: &Arc<Broker>,
-    controller: &Controller,
-    request: ChangeStandby,
-) -> Outcome<Vec<String>> {
-    let ChangeStandby { action, mut topics } = request;
-    if action == StandbyAction::Failover && topics.pop_if(|last| *last == FORCED).is_none() {
-        check_source_is_lost(broker, &topics).await?;
-    }
-
-    let shared = Arc::clone(broker);
-    let names = topics.clone();
-
-    let decide = move |image: &Image| {
-        let change = match action {
-            StandbyAction::Promote => promote(&shared, image, &names, true),
-            StandbyAction::Failover => promote(&shared, image, &names, false),
-            StandbyAction::Demote if names.is_empty() => {
-                supervisor(&shared).demote(image, shared.node.world.random_u64())
-            }
-            StandbyAction::Demote => {
-                Err(Refused::new(ErrorCode::InvalidRequest, "only a whole cluster is demoted"))
-            }
-        };
-        change.map(|Change { records, waits_for }| Decision {
-            answer: (!records.is_empty(), waits_for),
-            records,
-        })
-    };
-    let (has_begun, waits_for) = controller.try_decide(decide).await?;
-    if !has_begun || action == StandbyAction::Demote {
-        return Ok(waits_for);
-    }
-
-    // The leaders usually report at once, and each repeated request would be another audit event.
-    let is_done = |image: &Image| {
-        let mut chosen =
-            Mirror::all(image).filter(|(topic, _)| topics.is_empty() || topics.contains(&topic.name));
-        chosen.all(|(_, mirror)| mirror.stage == Stage::Promoted)
-    };
-    let is_done = broker.metadata.wait_until(broker.node.now().plus(PROMOTION_WAIT), is_done).await;
-    Ok(if is_done { Vec::new() } else { waits_for })
 }

@@ -2,21 +2,21 @@
 
 use super::source::SourceError;
 use crate::state::Broker;
-use klamm_client::ClientError;
+use klamm_client::required;
 use klamm_metadata::decide::standby::{Mirror, Role, Stage};
 use klamm_private::{DescribeOrigin, Lineages};
 use klamm_protocol::ErrorCode;
 use klamm_sdk::{Cluster, ConfigEntry, ConfigSource, Metadata};
-use klamm_standby::{Listing, PROBED_NAME, Principals, SourceSetting, SourceTopic, Standing};
+use klamm_standby::{Listing, PROBED_NAME, Promotion, SourceSetting, SourceTopic, Standing};
 use klamm_types::{Lineage, Mono, Str};
-use std::{collections::BTreeSet, time::Duration};
+use std::time::Duration;
 
 /// The settings of this many existing copies are read in one round, which makes a response of 400 kB.
 const SETTINGS_PER_ROUND: usize = 200;
 pub(super) const NAMES_PER_REQUEST: usize = 500;
 
 /// A source may log each of these questions as denied, so they are rare.
-const OPTIONAL_INTERVAL: Duration = Duration::from_secs(60);
+pub(super) const OPTIONAL_INTERVAL: Duration = Duration::from_secs(60);
 
 /// What one round leaves to the next.
 #[derive(Default)]
@@ -24,7 +24,6 @@ pub(super) struct Survey {
     next_settings: usize,
     /// The last time at which the source did not know Klamm's requests.
     was_kafka: Option<Mono>,
-    principals_read: Option<Mono>,
 }
 
 impl Survey {
@@ -35,7 +34,21 @@ impl Survey {
         reads_all_settings: bool,
     ) -> Result<(Metadata, Listing), SourceError> {
         let metadata = client.metadata(None).await?;
-        let mut listing = Listing { cluster: check_identity(broker, &metadata)?, ..Listing::default() };
+        check_identity(broker, &metadata)?;
+
+        let listing = self.describe(broker, client, &metadata, reads_all_settings).await?;
+        Ok((metadata, listing))
+    }
+
+    /// The source may be any other cluster.
+    pub(super) async fn describe(
+        &mut self,
+        broker: &Broker,
+        client: &Cluster,
+        metadata: &Metadata,
+        reads_all_settings: bool,
+    ) -> Result<Listing, SourceError> {
+        let mut listing = Listing { cluster: other_cluster(broker, metadata)?, ..Listing::default() };
 
         let image = broker.metadata.image();
         let mut missing = Vec::new();
@@ -63,7 +76,8 @@ impl Survey {
 
         let mut absent = Vec::new();
         for (topic, mirror) in Mirror::all(&image) {
-            if mirror.stage == Stage::Following && !listing.topics.contains_key(&topic.name) {
+            let is_copy = matches!(mirror.stage, Stage::Following | Stage::Rejoining);
+            if is_copy && !listing.topics.contains_key(&topic.name) {
                 absent.push(topic.name.clone());
             }
         }
@@ -84,7 +98,7 @@ impl Survey {
         }
 
         self.add_lineages(broker.node.now(), client, &mut listing).await?;
-        Ok((metadata, listing))
+        Ok(listing)
     }
 
     async fn add_lineages(
@@ -104,7 +118,9 @@ impl Survey {
 
         let names = Vec::from_iter(listing.topics.keys().cloned());
         for names in names.chunks(NAMES_PER_REQUEST) {
-            for (name, found) in client.call(None, &Lineages(names.to_vec())).await?.unwrap_or_default() {
+            for (name, found) in
+                required(client.call(None, &Lineages(names.to_vec())).await?, "the lineages")?
+            {
                 let Some(topic) = listing.topics.get_mut(&name) else { continue };
                 if found.id != Some(topic.id.to_string()) {
                     return Err(SourceError::Disagreement(name));
@@ -115,79 +131,44 @@ impl Survey {
         }
         Ok(())
     }
-
-    /// `None` if it is not due, or the source cannot answer now.
-    pub(super) async fn compare_principals(
-        &mut self,
-        broker: &Broker,
-        client: &Cluster,
-    ) -> Option<Principals> {
-        let now = broker.node.now();
-        let is_recent = self.principals_read.is_some_and(|time| now.since(time) < OPTIONAL_INTERVAL);
-        if is_recent || !Role::is_standby(&broker.metadata.image()) {
-            return None;
-        }
-        self.principals_read = Some(now);
-
-        let (acls, acls_error) = shown(client.acls().await)?;
-        let (users, users_error) = shown(client.users().await)?;
-        let mut principals = BTreeSet::from_iter(acls.iter().map(|acl| acl.principal.to_string()));
-        principals.extend(users.iter().map(|user| format!("User:{}", user.name)));
-
-        // Each cluster revokes the certificates of its own Users.
-        principals.retain(|name| !name.starts_with(klamm_security::acl::REVOCATION_PRINCIPAL));
-
-        let image = broker.metadata.image();
-        for (_, acl) in image.security().acls().iter() {
-            principals.remove(acl.principal.as_str());
-        }
-        for ((name, _), _) in image.security().scram_credentials() {
-            principals.remove(&format!("User:{name}"));
-        }
-        Some(Principals { missing: Vec::from_iter(principals), acls_error, users_error })
-    }
 }
 
-/// Returns a list, or the reason why the source refuses it. `None` if a retry may help.
-fn shown<T>(list: Result<Vec<T>, ClientError>) -> Option<(Vec<T>, Option<String>)> {
-    match list {
-        Ok(list) => Some((list, None)),
-        Err(error) if error.is_retriable() => None,
-        Err(error) if error.code() == Some(ErrorCode::SecurityDisabled) => Some((Vec::new(), None)),
-        Err(error) => Some((Vec::new(), Some(error.to_string()))),
-    }
-}
-
-/// Returns true if the source answers, is no standby itself, and has one of these topics. Without any, all count.
-pub(super) async fn is_primary(broker: &Broker, topics: &[Str]) -> Result<bool, SourceError> {
-    let client = broker.standby.source.client(&broker.node).await?;
+/// Returns true if the source answers, is no standby itself, and has a topic of the promotion.
+pub(super) async fn is_primary(broker: &Broker, promotion: &Promotion) -> Result<bool, SourceError> {
+    let client = broker.standby.source.client(broker).await?;
     let metadata = client.metadata(None).await?;
     check_identity(broker, &metadata)?;
 
-    let has_topic = topics.is_empty() || metadata.topics.iter().any(|topic| topics.contains(&topic.name));
+    let has_topic =
+        promotion.is_whole() || metadata.topics.iter().any(|topic| promotion.includes(&topic.name));
     Ok(has_topic && !client.call(None, &DescribeOrigin).await?.is_ok_and(|origin| origin.is_standby))
 }
 
-/// Returns the id of the source. An address can come to lead elsewhere, above all to the standby itself.
-fn check_identity(broker: &Broker, metadata: &Metadata) -> Result<Str, SourceError> {
-    let found = metadata.cluster_id.as_ref().map(Str::detached).unwrap_or_default();
-    let image = broker.metadata.image();
-    let expected = Role::of(&image).unwrap_or_default().source_cluster;
+/// An address can come to lead elsewhere.
+fn check_identity(broker: &Broker, metadata: &Metadata) -> Result<(), SourceError> {
+    let found = other_cluster(broker, metadata)?;
+    let expected = Role::of(&broker.metadata.image()).unwrap_or_default().source_cluster;
 
-    // People give two clusters the same id, by copying a command. The ids of topics are always random.
-    let has_own_topic = metadata.topics.iter().any(|topic| image.topic_by_id(topic.id).is_some());
-    if found == broker.node.cluster_id && has_own_topic {
-        Err(SourceError::OwnCluster)
-    } else if found == expected || expected.is_empty() {
-        Ok(found)
+    if found == expected || expected.is_empty() {
+        Ok(())
     } else {
         Err(SourceError::OtherCluster { found, expected })
     }
 }
 
+/// Returns the id of the cluster, unless that is this one.
+fn other_cluster(broker: &Broker, metadata: &Metadata) -> Result<Str, SourceError> {
+    let found = metadata.cluster_id.as_ref().map(Str::detached).unwrap_or_default();
+    let image = broker.metadata.image();
+
+    // People give two clusters the same id, by copying a command. The ids of topics are always random.
+    let has_own_topic = metadata.topics.iter().any(|topic| image.topic_by_id(topic.id).is_some());
+    if found == broker.node.cluster_id && has_own_topic { Err(SourceError::OwnCluster) } else { Ok(found) }
+}
+
 /// A list of all topics also lacks those that the standby may not see. Fails if an `absent` one is such a topic,
 /// because it still gets records.
-async fn hides_topics(client: &Cluster, mut absent: Vec<Str>) -> Result<bool, SourceError> {
+pub(super) async fn hides_topics(client: &Cluster, mut absent: Vec<Str>) -> Result<bool, SourceError> {
     absent.push(PROBED_NAME.into());
     let mut denied = client.metadata(Some(&absent)).await?.refused;
     denied.retain(|_, code| *code == ErrorCode::TopicAuthorizationFailed);

@@ -131,7 +131,7 @@ async fn a_standby_of_f4136dd8_follows_its_source_and_is_promoted() {
     source.commit("moved", 3).await;
     wait_until("the group follows the source", async || standby.offsets().await[2] == Some(3)).await;
 
-    let promote = ChangeStandby { action: StandbyAction::Promote, topics: Vec::new() };
+    let promote = ChangeStandby::from(StandbyAction::Promote);
     let is_promoted = async || standby.client.call(None, &promote).await.unwrap().unwrap().is_empty();
     wait_until("the standby is promoted", is_promoted).await;
     assert_eq!(standby.produce("orders").await.unwrap(), Offset(11));

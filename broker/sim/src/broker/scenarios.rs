@@ -151,6 +151,11 @@ pub const SCENARIOS: &[Scenario] = &[
         of_clusters: false,
         play: |simulation| Box::pin(super::standby::play_diverged(simulation)),
     },
+    Scenario {
+        name: "rejoins",
+        of_clusters: true,
+        play: |simulation| Box::pin(super::standby::play_rejoins(simulation)),
+    },
 ];
 
 /// One broker with faults that lose no data: kills, torn writes, pauses, network faults, stalls and clock jumps.

@@ -120,6 +120,11 @@ fn diverged() {
 }
 
 #[test]
+fn rejoins() {
+    check("rejoins");
+}
+
+#[test]
 fn bucket() {
     check("bucket");
 }
@@ -257,6 +262,10 @@ const MUTANTS: &[(Mutant, &str, Range<u64>)] = &[
     (mutants::FollowDivergedSource, "diverged", 0..10),
     (mutants::CommitOffsetsBeforeRecords, "standby", 0..20),
     (mutants::AbortMirroredTransactions, "standby", 0..10),
+    (mutants::FollowLogStartAtOnce, "rejoins", 0..10),
+    (mutants::PassBarrierOverGap, "rejoins", 0..10),
+    (mutants::CutBeforeSaving, "rejoins", 0..10),
+    (mutants::KeepOwnOffsets, "rejoins", 0..10),
 ];
 
 #[cfg(feature = "mutants")]

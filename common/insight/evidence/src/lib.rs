@@ -32,7 +32,10 @@ pub use racks::{CrossRackBytes, ReplicationBucket};
 pub use recent_count::RecentCount;
 pub use refusal::{RefusalCause, RefusalCounts, Refusals};
 pub use restore::{CopyProgress, Restore};
-pub use standby::{MirrorState, Standby, StandbyFork, StandbyProblem, StandbyRole, StandbyTopic};
+pub use standby::{
+    MirrorState, RejoinPreview, RejoinedTopic, Standby, StandbyFork, StandbyProblem, StandbyRole,
+    StandbyTopic,
+};
 pub use throttling::{Quota, QuotaKind, ThrottledClient};
 pub use undelete::{RestorableTopic, RestoredTopic, TopicRestores};
 pub use vitals::{

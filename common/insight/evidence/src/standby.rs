@@ -20,7 +20,7 @@ pub enum StandbyRole {
 #[serde(default)]
 pub struct Standby {
     pub role: StandbyRole,
-    /// `klamm.standby.bootstrap.servers`
+    /// Its addresses.
     pub source: Option<String>,
     pub source_cluster_id: Option<String>,
     /// The standby has all that the source had this long ago. `None` until each partition of the source has a copy
@@ -38,8 +38,18 @@ pub struct Standby {
     /// Facts that need no action.
     pub notes: Vec<String>,
     pub skipped_settings: Vec<String>,
-    /// The principals with ACLs or a password in the source that have neither here.
+    /// The users of the source whose password cannot be copied, and who have none here.
     pub missing_principals: Vec<String>,
+    /// What cannot be copied or read. A planned promotion needs consent to it.
+    pub differences: Vec<String>,
+    /// The users, ACLs, quotas and group settings that were changed here, and no longer follow the source.
+    pub own_access: Vec<String>,
+    /// The names and prefixes that are promoted, while the others follow.
+    pub promoted_patterns: Vec<String>,
+    /// What a rejoin has yet to do before the copy goes on.
+    pub rejoin_waits_for: Vec<String>,
+    /// The topics with the records that rejoins have cut.
+    pub cut_topics: Vec<String>,
     pub topics: Vec<StandbyTopic>,
 }
 
@@ -89,6 +99,29 @@ pub struct StandbyFork {
     pub is_planned: bool,
 }
 
+/// What a rejoin would do. The caller adds the ends of the partitions.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct RejoinPreview {
+    pub source: String,
+    pub topics: Vec<RejoinedTopic>,
+    /// The users, ACLs, quotas and group settings that the source lacks, and that this cluster would lose.
+    pub lost_access: Vec<String>,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct RejoinedTopic {
+    pub name: String,
+    /// For each partition, the offset from which only this cluster has the records. `None` if there are no such.
+    pub forks: Vec<Option<i64>>,
+    pub is_in_source: bool,
+    /// The reason why the whole topic is copied again in any case.
+    pub recopy: Option<String>,
+    /// It is copied again if any record is cut.
+    pub is_compacted: bool,
+}
+
 impl Standby {
     /// Adds the time since this status was made.
     #[must_use]
@@ -110,7 +143,16 @@ impl Standby {
         for problem in &mut self.problems {
             problem.text.truncate(problem.text.floor_char_boundary(3 * CHARS_MAX));
         }
-        for list in [&mut self.notes, &mut self.skipped_settings, &mut self.missing_principals] {
+        for list in [
+            &mut self.notes,
+            &mut self.skipped_settings,
+            &mut self.missing_principals,
+            &mut self.differences,
+            &mut self.own_access,
+            &mut self.promoted_patterns,
+            &mut self.rejoin_waits_for,
+            &mut self.cut_topics,
+        ] {
             list.truncate(ENTRIES_MAX);
             list.iter_mut().for_each(shorten);
         }

@@ -9,7 +9,7 @@ use crate::{
     json::{Format, JsonRequest},
 };
 use klamm_evidence::{
-    Evidence, GroupReport, Standby, TopicRestores,
+    Evidence, GroupReport, RejoinPreview, Standby, TopicRestores,
     history::{
         audit::AuditEvent,
         journal::{Cursor, Page},
@@ -20,7 +20,7 @@ use klamm_evidence::{
     },
 };
 use klamm_protocol::{ApiKey, Request};
-use klamm_security::acl::Operation::{Alter, ClusterAction, Describe, DescribeConfigs};
+use klamm_security::acl::Operation::{Alter, ClusterAction, Describe, DescribeConfigs, Read};
 use klamm_settings::migration::{MIGRATION, Program, Stage};
 use klamm_trace::{TraceQuery, TraceReport};
 use klamm_types::{
@@ -115,7 +115,11 @@ declare! {
 
     /// the RPO, the topics and the problems of a [standby](internals/standby.md)
     DescribeStandby -> Standby: Setting("klamm.standby.status"), Cluster(Describe), Format::json();
-    /// promotes a standby, fails over to it, or demotes a cluster; returns what that still waits for
+    /// the SCRAM keys of all users, for a standby; a cluster without an authorizer refuses it
+    ExportCredentials -> Vec<ExportedCredential>: Setting("klamm.standby.credentials"), Cluster(Read), Format::json();
+    /// what a rejoin would cut
+    PreviewRejoin -> RejoinPreview: Setting("klamm.standby.rejoin:*"), Cluster(Alter), Format::json();
+    /// promotes, fails over, demotes or rejoins; returns what that still waits for
     ChangeStandby -> Vec<String>: ResourceType(92), Cluster(Alter);
     /// what a planned promotion still waits for; it changes nothing, and has no audit event
     AwaitPromotion -> Vec<String>: ResourceType(92), Cluster(Alter);
@@ -295,31 +299,64 @@ pub enum ChangeHold {
 #[derive(Serialize, Deserialize)]
 pub struct DescribeStandby;
 
-/// The caller repeats it until it waits for nothing.
+#[derive(Serialize, Deserialize)]
+pub struct ExportCredentials;
+
+#[derive(Serialize, Deserialize)]
+pub struct ExportedCredential {
+    pub user: String,
+    pub mechanism: i8,
+    pub iterations: i32,
+    pub salt: Vec<u8>,
+    pub stored_key: Vec<u8>,
+    pub server_key: Vec<u8>,
+}
+
+/// `to` is that of [`ChangeStandby`].
+#[derive(Serialize, Deserialize)]
+pub struct PreviewRejoin {
+    pub to: Option<String>,
+}
+
+/// The caller repeats it until it waits for nothing. A rejoin is sent once, and shows its progress in the status.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ChangeStandby {
     pub action: StandbyAction,
-    /// Without topics it concerns the whole cluster.
+    /// Names, and prefixes that end with `*`. Without any it concerns the whole cluster.
     pub topics: Vec<Str>,
+    /// A promotion accepts the differences of the status, and a failover a source that is alive.
+    pub is_forced: bool,
+    /// The addresses of the source of a rejoin. The default is the present one.
+    pub to: Option<Str>,
 }
 
-/// The topics of [`ChangeStandby`]. The controller reads the source more often while the caller repeats it.
-pub struct AwaitPromotion(pub Vec<Str>);
+impl From<StandbyAction> for ChangeStandby {
+    fn from(action: StandbyAction) -> Self {
+        Self { action, topics: Vec::new(), is_forced: false, to: None }
+    }
+}
+
+/// A promotion that is not carried out. The controller reads the source more often while the caller repeats it.
+pub struct AwaitPromotion(pub ChangeStandby);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum StandbyAction {
     Promote,
     Failover,
     Demote,
+    Rejoin,
 }
 
 impl StandbyAction {
+    pub const ALL: [Self; 4] = [Self::Promote, Self::Failover, Self::Demote, Self::Rejoin];
+
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
             Self::Promote => "promote",
             Self::Failover => "failover",
             Self::Demote => "demote",
+            Self::Rejoin => "rejoin",
         }
     }
 }

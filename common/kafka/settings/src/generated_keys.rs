@@ -318,10 +318,14 @@ pub const KLAMM_STANDBY_CLIENT_PROPERTIES_FILE: Key<Option<Str>> =
     Key::new("klamm.standby.client.properties.file", None);
 pub const KLAMM_STANDBY_CONNECTOR_OFFSETS_TOPICS: Key<Str> =
     Key::new("klamm.standby.connector.offsets.topics", Some(""));
+pub const KLAMM_STANDBY_COPY_OPEN_ACLS: Key<bool> =
+    Key::new("klamm.standby.copy.open.acls", Some("false"));
 pub const KLAMM_STANDBY_EXCLUDE_TOPICS: Key<Str> =
     Key::new("klamm.standby.exclude.topics", Some(""));
 pub const KLAMM_STANDBY_INTERVAL_MS: Key<Duration> =
     Key::new("klamm.standby.interval.ms", Some("5000"));
+pub const KLAMM_STANDBY_OWN_USERS: Key<Str> =
+    Key::new("klamm.standby.own.users", Some(""));
 pub const KLAMM_STANDBY_THROTTLED_RATE: Key<u64> =
     Key::new("klamm.standby.throttled.rate", Some("9223372036854775807"));
 pub const KLAMM_TLS_CERTIFICATE_FILE: Key<Option<Str>> =
@@ -814,8 +818,10 @@ pub(crate) fn read_all(settings: &crate::Settings) {
     let _ = settings.read(KLAMM_STANDBY_BOOTSTRAP_SERVERS);
     let _ = settings.read(KLAMM_STANDBY_CLIENT_PROPERTIES_FILE);
     let _ = settings.read(KLAMM_STANDBY_CONNECTOR_OFFSETS_TOPICS);
+    let _ = settings.read(KLAMM_STANDBY_COPY_OPEN_ACLS);
     let _ = settings.read(KLAMM_STANDBY_EXCLUDE_TOPICS);
     let _ = settings.read(KLAMM_STANDBY_INTERVAL_MS);
+    let _ = settings.read(KLAMM_STANDBY_OWN_USERS);
     let _ = settings.read(KLAMM_STANDBY_THROTTLED_RATE);
     let _ = settings.read(KLAMM_TLS_CERTIFICATE_FILE);
     let _ = settings.read(KLAMM_TLS_KEY_FILE);

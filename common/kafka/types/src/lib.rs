@@ -5,6 +5,7 @@
 mod backoff;
 mod checksum;
 mod chunk;
+mod cut_topic;
 mod encoding;
 mod ids;
 mod invariant;
@@ -20,6 +21,7 @@ pub use backoff::Backoff;
 pub use bytes::{Buf, BufMut, Bytes, BytesMut};
 pub use checksum::{crc32c, crc32c_append};
 pub use chunk::{Chunk, FileHandle, FileSlice, chunks_len};
+pub use cut_topic::CutTopic;
 pub use encoding::{NotText, decode_text, decode_with_nulls};
 pub use ids::{
     BrokerEpoch, BrokerId, LeaderEpoch, Offset, PartitionIndex, ProducerEpoch, ProducerId, Sequence,

@@ -12,7 +12,7 @@ use k8s_openapi::{apimachinery::pkg::apis::meta::v1::Time, jiff::Timestamp};
 use klamm_operator_api::{Cluster, User, UserStatus, annotation};
 use klamm_plan::{
     Reason, Refusal,
-    cluster::{Names, is_adopting, names, refusal_of_new_users},
+    cluster::{Names, is_adopting, names, refusal_of_new_users, standby},
     tenancy::{self, Tenancy},
     topic::ClusterState,
     user::{
@@ -181,6 +181,11 @@ impl Batch<'_> {
         let active = &self.hold_take_overs(cluster, tenancy, &active, &owners, &actual).await?;
         assign_owners(&mut owners, active, tenancy.mtls_principal);
         owners::write(context, cluster, &owners).await?;
+        if standby::may_change_role(cluster)
+            && let Err(error) = kafka::keep_from_source(&admin, &owners).await
+        {
+            self.error = Some(error); // the Users work without it
+        }
         // The nodes of an adoption may be too old for the request, and their tenants have had no other prefix.
         let has_former_prefixes = !tenancy.is_empty() && !self.is_adopting(cluster);
         let topics = if has_former_prefixes { kafka::topics(&admin).await? } else { vec![] };

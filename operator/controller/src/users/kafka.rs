@@ -2,9 +2,12 @@
 
 use crate::{broker_admin::Admin, error::Error};
 use klamm_client::check_error_code;
-use klamm_plan::user::{KafkaUser, Revocations, Step, principal};
+use klamm_plan::{
+    cluster::standby::OWN_USERS,
+    user::{KafkaUser, Owners, Revocations, Step, principal},
+};
 use klamm_protocol::{ErrorCode, ListConfigResourcesRequest};
-use klamm_sdk::{QuotaEntity, UserInfo};
+use klamm_sdk::{ConfigResource, QuotaEntity, UserInfo};
 use klamm_types::Str;
 use std::collections::BTreeMap;
 
@@ -38,6 +41,21 @@ pub(super) async fn topics(admin: &Admin) -> Result<Vec<Str>, Error> {
     check_error_code(response.error_code, None, || "list the topics".to_owned())?;
 
     Ok(response.config_resources.into_iter().map(|topic| topic.resource_name).collect())
+}
+
+/// Tells a standby which users belong to a User object, so that it copies none of their entries from its source.
+pub(super) async fn keep_from_source(admin: &Admin, owners: &Owners) -> Result<(), Error> {
+    let names = Vec::from_iter(owners.keys().map(String::as_str).filter(|name| !name.contains(',')));
+    let wanted = Some(names.join(",")).filter(|list| !list.is_empty());
+
+    if admin.broker_defaults().await?.remove(OWN_USERS).flatten() != wanted {
+        admin
+            .client()
+            .await
+            .alter_configs(&ConfigResource::AllBrokers, &[(OWN_USERS.to_owned(), wanted)].into())
+            .await?;
+    }
+    Ok(())
 }
 
 pub(super) async fn metadata_version(admin: &Admin) -> Result<i16, Error> {

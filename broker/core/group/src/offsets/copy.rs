@@ -10,16 +10,20 @@
 
 use super::{CommittedOffset, OffsetChange, delete::forget};
 use crate::{
+    Effect, GroupCoordinator, SharedTopic,
     event::{Caller, Response},
     group::Group,
     in_flight::Turn,
 };
 use klamm_protocol::ErrorCode;
-use klamm_types::{LeaderEpoch, Offset, Str, Uuid};
+use klamm_types::{LeaderEpoch, Now, Offset, Str, Uuid};
 use std::collections::BTreeSet;
 
 /// An unchanged copy is written again after this share of `offsets.retention.minutes`, or it would expire.
 const REFRESHES_PER_RETENTION: u128 = 100;
+
+/// With the longest names, these fit into one batch.
+const DELETIONS_PER_BATCH: usize = 500;
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct SourceOffsets {
@@ -50,6 +54,44 @@ pub struct CopyResult {
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct CopyResponse(pub Result<CopyResult, ErrorCode>);
+
+/// An error until the deletions are committed. Then the share groups are left, whose state other coordinators have.
+#[derive(Clone, Debug, PartialEq)]
+pub struct OwnOffsets(pub Result<Vec<SharedTopic>, ErrorCode>);
+
+impl GroupCoordinator {
+    /// Deletes the offsets that clients have committed here, also those of groups with members. Their output may be
+    /// among the records that a rejoin cuts.
+    pub(crate) fn drop_own_offsets(
+        &mut self,
+        now: Now,
+        topics: &BTreeSet<Str>,
+        out: &mut Vec<Effect>,
+    ) -> Result<Vec<SharedTopic>, ErrorCode> {
+        let mut is_done = true;
+        self.for_all(now, out, |group, turn| {
+            let partitions = group.offsets.partitions().filter(|(topic, _)| topics.contains(*topic));
+            let (pending, settled): (Vec<_>, Vec<_>) =
+                partitions.partition(|(topic, partition)| group.offsets.is_pending(topic, *partition));
+
+            let is_own = |(topic, partition): &(&Str, i32)| {
+                group.offsets.get(topic, *partition).is_some_and(|offset| !offset.is_copy)
+            };
+            let own = settled.into_iter().filter(is_own);
+            let changes = Vec::from_iter(own.map(|(topic, partition)| forget(topic, partition)));
+
+            is_done &= pending.is_empty() && changes.is_empty();
+            if !group.is_being_deleted {
+                changes
+                    .chunks(DELETIONS_PER_BATCH)
+                    .for_each(|batch| group.change_offsets(turn, batch.to_vec(), None));
+            }
+        });
+
+        let shared = self.shared_topics().into_iter().filter(|one| topics.contains(&one.topic));
+        if is_done { Ok(shared.collect()) } else { Err(ErrorCode::UnstableOffsetCommit) }
+    }
+}
 
 impl Group {
     pub(crate) fn copy_offsets(&mut self, turn: &mut Turn<'_>, caller: Caller, source: &SourceOffsets) {

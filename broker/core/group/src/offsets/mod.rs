@@ -10,7 +10,7 @@ mod fetch;
 mod stable;
 mod transactions;
 pub(crate) use commit::error_response as commit_error_response;
-pub use copy::{CopyResponse, CopyResult, SourceOffset, SourceOffsets};
+pub use copy::{CopyResponse, CopyResult, OwnOffsets, SourceOffset, SourceOffsets};
 pub(crate) use delete::error_response as delete_error_response;
 pub(crate) use expire::Logs;
 pub(crate) use fetch::{error_response as fetch_error_response, fetch, is_of_topic};

@@ -102,7 +102,7 @@ pub use schemas_topic::{check_not_schemas, keeps_schemas};
 pub use scram_credentials::{CredentialChange, alter_scram_credentials};
 pub use topic_name::{
     CONSUMER_OFFSETS, METADATA_TOPIC, SHARE_GROUP_STATE, TRANSACTION_STATE, check_case, check_legal,
-    check_name, is_internal, is_legal,
+    check_name, is_hidden, is_internal, is_legal,
 };
 
 pub use topic_name::SCHEMAS;

@@ -1,6 +1,14 @@
 //! The facts that a standby stores, and the records that change them. `broker/core/standby` decides when
 //! (docs/internals/standby.md).
 
+mod copied_access;
+mod patterns;
+mod rejoin;
+
+pub use copied_access::CopiedAccess;
+pub use patterns::TopicPattern;
+pub use rejoin::{Cut, Rejoin, RejoinStep, SourceAddress, replace_lineage};
+
 use super::{
     Refused,
     configs::changed_to,
@@ -85,6 +93,10 @@ pub enum Stage {
     Demoted,
     /// The other cluster is promoted. Nothing is appended, and the leaders report their ends.
     Rejoining,
+    /// It gets the records that a rejoin is going to cut from the topic `source_topic` of this cluster.
+    Saving,
+    /// It has these records, and takes no others.
+    Saved,
 }
 
 /// A partition that cannot follow its source any more.
@@ -106,7 +118,7 @@ pub enum StopCause {
     Compacted,
     /// The source has records in a format from before Kafka 0.11.
     OldFormat,
-    /// A former primary has records or partitions that the promoted cluster lacks.
+    /// A former primary has records or partitions that the promoted cluster lacks, or has purged some that it needs.
     BeyondFork,
 }
 
@@ -114,7 +126,10 @@ fields! {
     Role { is_promoted, source_cluster }
     Mirror { stage, source_topic, synced, source_cluster }
     Stop { cause, from, end }
+    Rejoin { step, id }
+    Cut { from, end, epoch }
 }
+words!(RejoinStep { DroppingOffsets = "dropping-offsets", CatchingUp = "catching-up", Done = "done" });
 words!(Stage {
     Following = "following",
     Promoting = "promoting",
@@ -122,7 +137,9 @@ words!(Stage {
     Aborting = "aborting",
     Promoted = "promoted",
     Demoted = "demoted",
-    Rejoining = "rejoining"
+    Rejoining = "rejoining",
+    Saving = "saving",
+    Saved = "saved"
 });
 words!(StopCause {
     Differs = "differs",
@@ -134,7 +151,9 @@ words!(StopCause {
 
 impl Stage {
     fn may_become(self, next: Self) -> bool {
-        use Stage::{Aborting, Demoted, FailingOver, Following, Promoted, Promoting, Rejoining};
+        use Stage::{
+            Aborting, Demoted, FailingOver, Following, Promoted, Promoting, Rejoining, Saved, Saving,
+        };
         self == next
             || matches!(
                 (self, next),
@@ -142,8 +161,9 @@ impl Stage {
                     | (Promoting | FailingOver, Aborting | Promoted)
                     | (Aborting | Demoted | Rejoining, Promoted)
                     | (Promoted, Demoted)
-                    | (Demoted, Rejoining)
-                    | (Rejoining, Following)
+                    | (Demoted | Following | Promoted, Rejoining)
+                    | (Rejoining, Following | FailingOver)
+                    | (Saving, Saved)
             )
     }
 }
@@ -199,6 +219,17 @@ fn settings_of<'a>(image: &'a Image, topic: &Str) -> &'a Values {
 }
 
 impl Mirror {
+    /// It knows nothing of a source.
+    #[must_use]
+    pub fn demoted() -> Self {
+        Self {
+            stage: Stage::Demoted,
+            source_topic: TopicId::default(),
+            synced: Wall(0),
+            source_cluster: Str::default(),
+        }
+    }
+
     #[must_use]
     pub fn of(image: &Image, topic: &Str) -> Option<Self> {
         hidden::MIRROR.get(settings_of(image, topic))
@@ -212,27 +243,43 @@ impl Mirror {
             .is_some_and(|text| Self::from_text(text).is_none())
     }
 
+    /// Leaves out the topics of [`Mirror::of_cuts`].
     pub fn all(image: &Image) -> impl Iterator<Item = (&Topic, Self)> {
+        Self::stored(image).filter(|(_, mirror)| !matches!(mirror.stage, Stage::Saving | Stage::Saved))
+    }
+
+    /// The topics with the records that rejoins cut.
+    pub fn of_cuts(image: &Image) -> impl Iterator<Item = (&Topic, Self)> {
+        Self::stored(image).filter(|(_, mirror)| matches!(mirror.stage, Stage::Saving | Stage::Saved))
+    }
+
+    fn stored(image: &Image) -> impl Iterator<Item = (&Topic, Self)> {
         image.topics().filter_map(|topic| Some((&**topic, Self::of(image, &topic.name)?)))
     }
 
     /// A stage in which the leaders report their ends begins with new leader epochs, so that no earlier report counts.
-    /// The promotion has them too, because Connect's workers then read the lineage again.
+    /// The promotion has them too, because Connect's workers then read the lineage again. So has the end of a
+    /// rejoin, because a [`Cut`] tells its records from the later ones by their epoch.
     #[must_use]
     pub fn records(&self, image: &Image, topic: &Topic) -> Vec<Record> {
         let before = Self::of(image, &topic.name).map(|mirror| mirror.stage);
         let is_legal = match before {
             Some(before) => before.may_become(self.stage),
-            None => matches!(self.stage, Stage::Following | Stage::Demoted),
+            None => {
+                matches!(self.stage, Stage::Following | Stage::Demoted | Stage::Rejoining | Stage::Saving)
+            }
         };
         invariant("a_mirror_passes_its_stages_in_order", is_legal && !is_internal(&topic.name));
 
         let mut records = vec![hidden::MIRROR.set_on(&topic.name, Some(self))];
-        if self.stage == Stage::Promoted {
+        let ends_rejoin = (before, self.stage) == (Some(Stage::Rejoining), Stage::Following);
+        if self.stage == Stage::Promoted || ends_rejoin {
             let stopped = Stop::all(image, &topic.name).into_keys();
             records.extend(stopped.map(|index| hidden::STOPPED.at(index).set_on(&topic.name, None)));
         }
-        if matches!(self.stage, Stage::Promoting | Stage::FailingOver | Stage::Rejoining | Stage::Promoted) {
+        if matches!(self.stage, Stage::Promoting | Stage::FailingOver | Stage::Rejoining | Stage::Promoted)
+            || ends_rejoin
+        {
             for (index, partition) in topic.indexed().filter(|(_, partition)| partition.has_leader()) {
                 records.push(Record::from(PartitionChangeRecord {
                     partition_id: index.0,
@@ -332,12 +379,15 @@ pub fn copy_settings(
 /// # Errors
 /// `POLICY_VIOLATION` if the topic follows a source.
 pub fn check_not_following(image: &Image, topic: &Str) -> Result<(), Refused> {
-    if Mirror::of(image, topic).is_none_or(|mirror| mirror.stage == Stage::Promoted) {
-        return Ok(());
-    }
-
-    let text =
-        format!("{topic} is a mirror on a standby cluster: change it in the source, or promote it first");
+    let text = match Mirror::of(image, topic).map(|mirror| mirror.stage) {
+        None | Some(Stage::Promoted) => return Ok(()),
+        Some(Stage::Saving | Stage::Saved) => {
+            format!("{topic} has the records that a rejoin has cut, and can only be read and deleted")
+        }
+        Some(_) => {
+            format!("{topic} is a mirror on a standby cluster: change it in the source, or promote it first")
+        }
+    };
     Err(Refused::new(ErrorCode::PolicyViolation, text))
 }
 
@@ -364,6 +414,8 @@ mod tests {
     #[test]
     fn the_stored_formats_stay() {
         check("false,", Role::default());
+        check("catching-up,9", Rejoin { step: RejoinStep::CatchingUp, id: 9 });
+        check("3,7,2", Cut { from: Offset(3), end: Offset(7), epoch: klamm_types::LeaderEpoch(2) });
         check("beyond-fork,3,7", Stop { cause: StopCause::BeyondFork, from: Offset(3), end: Offset(7) });
         check(
             "failing-over,AAAAAAAAAAAAAAAAAAAAAA,5,a,b",

@@ -3,6 +3,7 @@
 use super::Refused;
 use crate::Image;
 use klamm_protocol::ErrorCode;
+use klamm_types::CutTopic;
 
 pub const CONSUMER_OFFSETS: &str = "__consumer_offsets";
 pub const TRANSACTION_STATE: &str = "__transaction_state";
@@ -14,7 +15,13 @@ pub const METADATA_TOPIC: &str = "__cluster_metadata";
 
 const LONGEST: usize = 249;
 
-/// The topic is internal in Metadata responses.
+/// Metadata responses call the topic internal, so subscriptions to a pattern leave it out.
+#[must_use]
+pub fn is_hidden(name: &str) -> bool {
+    is_internal(name) || CutTopic::parse(name).is_some()
+}
+
+/// The topic belongs to a coordinator.
 #[must_use]
 pub fn is_internal(name: &str) -> bool {
     [CONSUMER_OFFSETS, TRANSACTION_STATE, SHARE_GROUP_STATE].contains(&name)

@@ -61,7 +61,7 @@ pub async fn handle(
     let (mut topics, next_cursor) = page(&image, &names, &start, limit);
     for topic in &mut topics {
         let name = topic.name.as_deref().unwrap_or_default();
-        topic.is_internal = klamm_metadata::decide::is_internal(name);
+        topic.is_internal = klamm_metadata::decide::is_hidden(name);
         topic.topic_authorized_operations = call.authorized_operations(true, ResourceType::Topic, name);
     }
     topics.extend(refused);

@@ -178,7 +178,7 @@ fn topic(call: &Call, image: &Image, found: TopicLookup, with_operations: bool) 
     match found {
         TopicLookup::Topic(topic) => MetadataResponseTopic {
             topic_id: topic.id.0,
-            is_internal: klamm_metadata::decide::is_internal(&topic.name),
+            is_internal: klamm_metadata::decide::is_hidden(&topic.name),
             partitions: partitions(image, &topic),
             topic_authorized_operations: call.authorized_operations(
                 with_operations,

@@ -28,7 +28,7 @@ const ROUTINE: &str = "Produce Fetch Metadata ApiVersions SaslHandshake SaslAuth
     InitializeShareGroupState ReadShareGroupState WriteShareGroupState DeleteShareGroupState \
     ReadShareGroupStateSummary Clock DiskLatency ConnectTo LastFetchOf Demoted CompactedEnds CollectOrders \
     GroupsRestored BackupPoll CopyEvents RegistryCall TraceQuery BrokerEvidence Traffic GroupReports TotalLag Rates \
-    Writers Timeline ReportAudit Migration Lineages AwaitPromotion StandbyPoll";
+    Writers Timeline ReportAudit Migration Lineages AwaitPromotion StandbyPoll ExportCredentials PreviewRejoin";
 
 impl Rows {
     /// Lets two periods pass, so that the next denial is no repetition.
@@ -161,7 +161,7 @@ async fn private_changes(rows: &mut Rows) {
         rows.permit(&acls).await;
         rows.audit(restore.to_carrier()).await;
         rows.audit(ChangeHold::Release { name: "a".into() }.to_carrier()).await;
-        rows.audit(ChangeStandby { action: StandbyAction::Failover, topics: vec![] }.to_carrier()).await;
+        rows.audit(ChangeStandby::from(StandbyAction::Failover).to_carrier()).await;
     }
 }
 

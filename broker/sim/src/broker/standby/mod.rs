@@ -1,4 +1,4 @@
-//! The scenarios `standby` and `diverged`: one cluster copies another (docs/internals/standby.md).
+//! The scenarios `standby`, `diverged` and `rejoins`: one cluster copies another (docs/internals/standby.md).
 //!
 //! In `standby` both clusters and the links between them have faults, and the copy is promoted. [`logs`] checks that it
 //! was a prefix of its source throughout, and [`pipeline`] that its group offsets and log starts skip no input.
@@ -6,8 +6,10 @@
 mod diverged;
 mod logs;
 mod pipeline;
+mod rejoins;
 
 pub(super) use diverged::play as play_diverged;
+pub(super) use rejoins::play as play_rejoins;
 
 use super::{
     client::Client,
@@ -21,6 +23,8 @@ use super::{
 use crate::{Host, Simulation, Violation};
 use klamm_private::{ChangeStandby, DescribeStandby, PrivateRequest, StandbyAction};
 use klamm_protocol::InitProducerIdRequest;
+use klamm_sdk::Watermarks;
+use klamm_types::PartitionIndex;
 use logs::{Log, Observer};
 use std::{collections::BTreeSet, time::Duration};
 
@@ -82,11 +86,16 @@ impl Site {
         self.eventually(&failure, || logs::read(&self.workload, topic, partition, 0)).await
     }
 
+    async fn bounds(&self, topic: &str) -> Result<Watermarks, Violation> {
+        let (client, keys) = (self.client(), [(topic.into(), PartitionIndex(0))]);
+        let bounds = || async { client.watermarks(&keys).await.ok()?.remove(&keys[0]) };
+        self.eventually(&format!("{topic} has no bounds"), bounds).await
+    }
+
     /// Returns `None` until the promotion has ended.
     async fn promote(&self, action: StandbyAction) -> Option<()> {
-        let topics =
-            Vec::from_iter((action == StandbyAction::Failover).then(|| klamm_standby::FORCED.into()));
-        self.call(&ChangeStandby { action, topics }).await?.is_empty().then_some(())
+        let request = ChangeStandby { is_forced: action == StandbyAction::Failover, ..action.into() };
+        self.call(&request).await?.is_empty().then_some(())
     }
 
     async fn has_caught_up(&self) -> Option<()> {
@@ -117,10 +126,10 @@ impl Site {
     }
 
     /// Injects faults, and returns when they are over.
-    fn suffer_faults(&self) -> impl Future<Output = Result<(), Violation>> + use<> {
+    fn suffer_faults(&self, count: u32) -> impl Future<Output = Result<(), Violation>> + use<> {
         let scheduler = FaultScheduler::new(&self.simulation, &self.cluster, &self.workload);
         async move {
-            scheduler.run(FAULTS).await?;
+            scheduler.run(count).await?;
             scheduler.wait_for_voters().await
         }
     }
@@ -170,7 +179,7 @@ pub(super) async fn play(simulation: Simulation) -> Result<(), Violation> {
     let is_planned = simulation.random().once_in(3);
     let disturbance = disturb(&source, &standby, is_planned);
     let (of_source, of_standby, ()) =
-        tokio::join!(biased; source.suffer_faults(), standby.suffer_faults(), disturbance);
+        tokio::join!(biased; source.suffer_faults(FAULTS), standby.suffer_faults(FAULTS), disturbance);
     of_source.and(of_standby)?;
     simulation.heal();
 

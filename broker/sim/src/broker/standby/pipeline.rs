@@ -16,15 +16,15 @@ pub(super) const OUTPUT: &str = "output";
 const PARTITION: PartitionIndex = PartitionIndex(0);
 
 #[derive(Clone, Copy)]
-struct Stage {
+pub(super) struct Stage {
     group: &'static str,
     input: &'static str,
     pause: Duration,
 }
 
 /// The second is slow, so that the standby gets offsets of the first whose ranges are not in the output yet.
-const FIRST: Stage = Stage { group: "first", input: TOPIC, pause: Duration::from_millis(200) };
-const SECOND: Stage = Stage { group: "second", input: REPARTITION, pause: Duration::from_secs(2) };
+pub(super) const FIRST: Stage = Stage { group: "first", input: TOPIC, pause: Duration::from_millis(200) };
+pub(super) const SECOND: Stage = Stage { group: "second", input: REPARTITION, pause: Duration::from_secs(2) };
 
 /// Each running stage has a clone.
 #[derive(Clone, Default)]
@@ -80,7 +80,21 @@ impl Stage {
         Ok(fetched.next)
     }
 
-    async fn committed(self, site: &Site) -> Result<i64, Violation> {
+    /// Processes its input up to the end, like a consumer with `auto.offset.reset=earliest`.
+    pub(super) async fn catch_up(self, site: &Site) -> Result<i64, Violation> {
+        let (client, bounds) = (site.client(), site.bounds(self.input).await?);
+        let mut position = Offset(self.committed(site).await?).max(bounds.start);
+
+        while position < bounds.end {
+            let now = site.workload.world().clock.now().wall;
+            let step =
+                || async { self.step(&client, position, now).await.ok().filter(|next| *next > position) };
+            position = site.eventually("a stage does not advance", step).await?;
+        }
+        Ok(position.0)
+    }
+
+    pub(super) async fn committed(self, site: &Site) -> Result<i64, Violation> {
         let (client, group) = (site.client(), self.group.into());
         let offsets =
             site.eventually("there are no offsets", || async { client.committed_offsets(&group).await.ok() });
@@ -112,9 +126,7 @@ pub(super) async fn check(source: &Site, standby: &Site, is_planned: bool) -> Re
         return Err(Violation(format!("the stages are at {first} and {second}, not at {originals:?}")));
     }
 
-    let (client, keys) = (standby.client(), [SECOND.key()]);
-    let bounds = || async { client.watermarks(&keys).await.ok()?.remove(&keys[0]) };
-    let bounds = standby.eventually("the repartition topic has no bounds", bounds).await?;
+    let bounds = standby.bounds(REPARTITION).await?;
     let input_end = standby.read(TOPIC, 0).await?.end;
     if first > input_end || second > bounds.end.0 {
         let ends = (input_end, bounds.end.0);

@@ -2,6 +2,7 @@
 
 use super::{Acl, AclIndex, Operation, Permission, ResourceType, WILDCARD_PRINCIPAL};
 use crate::{Principal, principal::InvalidPrincipal};
+use klamm_types::CutTopic;
 use std::{collections::BTreeSet, net::IpAddr, sync::Arc};
 
 /// Settings of the authorizer.
@@ -71,6 +72,10 @@ impl Authorizer {
         if self.is_super_user(client.principal) {
             return Decision { is_allowed: true, reason: Reason::SuperUser };
         }
+
+        let cut = CutTopic::parse(resource.name).filter(|_| resource.resource_type == ResourceType::Topic);
+        let resource = cut.map_or(resource, |cut| Resource { name: cut.origin, ..resource });
+
         let mut allowing = None;
         for principal in client.principal.acl_names().chain([WILDCARD_PRINCIPAL]) {
             for acl in acls.applying(principal, resource) {

@@ -26,7 +26,7 @@ pub use roles::Role;
 pub const CLUSTER_NAME: &str = "kafka-cluster";
 
 /// Matches all hosts, and as the name of a literal pattern all resources.
-const WILDCARD: &str = "*";
+pub const WILDCARD: &str = "*";
 
 /// Matches all principals of type `User`.
-const WILDCARD_PRINCIPAL: &str = "User:*";
+pub const WILDCARD_PRINCIPAL: &str = "User:*";

@@ -15,8 +15,8 @@ pub(super) const RULES: &[Rule] = &[Rule {
     title: "The standby lacks something of its source",
     effect: "A failover would lose more than the last seconds, or clients would not work as they did.",
     reports: "A [standby](../guides/standby.md) whose source cannot be read, a stopped partition, an RPO or group \
-              offsets older than two minutes, and a promoted topic whose source still gets records. Skipped settings \
-              and missing principals are hints. Klamm only.",
+              offsets older than two minutes, and a promoted topic that still has clients in the source. Skipped \
+              settings and different access are hints. Klamm only.",
     cause: Some(Component::Backup.rank(128)),
     alerts: &[Alert {
         name: "StandbyIncomplete",
@@ -53,10 +53,11 @@ fn incomplete(check: &mut Check<'_>) {
 
     for (what, list, change) in [
         ("Settings are not copied", &status.skipped_settings, "Set what you need on this cluster."),
+        ("The standby differs from its source", &status.differences, "`klamm standby status` shows all."),
         (
-            "Principals of the source are missing",
-            &status.missing_principals,
-            "Create their users and ACLs here too.",
+            "Access was changed here",
+            &status.own_access,
+            "Make these changes in the source too, or undo them.",
         ),
         ("The standby notes", &status.notes, "`klamm standby status` shows all notes."),
     ] {

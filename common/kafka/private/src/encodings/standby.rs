@@ -16,6 +16,11 @@ use klamm_types::Str;
 
 const CHANGE: i8 = ChangeStandby::KEY.resource_type();
 
+/// The operation of the settings that are no topics, and their names.
+const OPTION: i8 = 2;
+const FORCE: &str = "force";
+const TO: &str = "to";
+
 /// The keys of the request, and the values of the response, are consecutive pieces of one text.
 impl PrivateRequest for StandbyPoll {
     type Carrier = DescribeConfigsRequest;
@@ -39,18 +44,22 @@ impl PrivateRequest for StandbyPoll {
     }
 }
 
-/// The resource is named after the action, and has a setting for each topic. The message of the response has a line
-/// for each thing that the action waits for.
+/// The resource is named after the action, and has a setting for each topic and each option. The message of the response
+/// has a line for each thing that the action waits for.
 impl PrivateRequest for ChangeStandby {
     type Carrier = IncrementalAlterConfigsRequest;
 
     fn to_carrier(&self) -> Self::Carrier {
         let config = |topic: &Str| AlterableConfig { name: topic.clone(), ..Default::default() };
-        let resource = AlterConfigsResource {
-            resource_type: CHANGE,
-            resource_name: self.action.name().into(),
-            configs: self.topics.iter().map(config).collect(),
-        };
+        let option =
+            |name: &str, value| AlterableConfig { name: name.into(), config_operation: OPTION, value };
+
+        let mut configs = Vec::from_iter(self.topics.iter().map(config));
+        configs.extend(self.is_forced.then(|| option(FORCE, None)));
+        configs.extend(self.to.clone().map(|to| option(TO, Some(to))));
+
+        let resource =
+            AlterConfigsResource { resource_type: CHANGE, resource_name: self.action.name().into(), configs };
         IncrementalAlterConfigsRequest { resources: vec![resource], validate_only: false }
     }
 
@@ -87,10 +96,14 @@ fn read_change(carrier: &IncrementalAlterConfigsRequest) -> Option<Outcome<Chang
         return None;
     }
 
-    let all = [StandbyAction::Promote, StandbyAction::Failover, StandbyAction::Demote];
-    let action = all.into_iter().find(|action| only.resource_name == action.name());
-    let topics = only.configs.iter().map(|config| config.name.detached()).collect();
-    Some(action.map(|action| ChangeStandby { action, topics }).ok_or(Failure::Unsupported))
+    let (options, topics): (Vec<_>, Vec<_>) =
+        only.configs.iter().partition(|one| one.config_operation == OPTION);
+    let topics = topics.iter().map(|config| config.name.detached()).collect();
+    let is_forced = options.iter().any(|one| one.name == FORCE);
+    let to = options.iter().find(|one| one.name == TO).and_then(|one| one.value.as_ref().map(Str::detached));
+
+    let action = StandbyAction::ALL.into_iter().find(|action| only.resource_name == action.name());
+    Some(action.map(|action| ChangeStandby { action, topics, is_forced, to }).ok_or(Failure::Unsupported))
 }
 
 /// A promotion that is only validated.
@@ -98,13 +111,12 @@ impl PrivateRequest for AwaitPromotion {
     type Carrier = IncrementalAlterConfigsRequest;
 
     fn to_carrier(&self) -> Self::Carrier {
-        let change = ChangeStandby { action: StandbyAction::Promote, topics: self.0.clone() };
-        IncrementalAlterConfigsRequest { validate_only: true, ..change.to_carrier() }
+        IncrementalAlterConfigsRequest { validate_only: true, ..self.0.to_carrier() }
     }
 
     fn from_carrier(carrier: &Self::Carrier) -> Option<Outcome<Self>> {
         let change = read_change(carrier)?.ok()?;
-        (carrier.validate_only && change.action == StandbyAction::Promote).then_some(Ok(Self(change.topics)))
+        (carrier.validate_only && change.action == StandbyAction::Promote).then_some(Ok(Self(change)))
     }
 
     fn write_response(carrier: &Self::Carrier, outcome: Outcome<Vec<String>>) -> CarrierResponse<Self> {

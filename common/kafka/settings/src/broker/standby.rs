@@ -17,7 +17,7 @@ pub(super) const STANDBY: &[ConfigDef] = &[
         Kind::String,
         Any,
         "Addresses of the source cluster, as host:port,host:port. A new cluster starts as its standby. Any other \
-         follows it only after `klamm standby demote`. Controllers need the klamm.standby settings too.",
+         follows it only after `klamm standby demote` or `rejoin`. Controllers need the klamm.standby settings too.",
     ),
     unset(
         "klamm.standby.client.properties.file",
@@ -33,6 +33,12 @@ pub(super) const STANDBY: &[ConfigDef] = &[
         "Regular expressions for the topics in which source connectors store their offsets. Like consumer group \
          offsets, they are copied only after the records that were written before them.",
     ),
+    flag(
+        "klamm.standby.copy.open.acls",
+        "false",
+        "Lets a standby also copy the ACLs that allow something to User:* or to anonymous clients.",
+    )
+    .cluster_wide(),
     list(
         "klamm.standby.exclude.topics",
         "",
@@ -46,6 +52,14 @@ pub(super) const STANDBY: &[ConfigDef] = &[
         From(100),
         "Interval at which a standby copies new topics, topic configuration and consumer group offsets.",
     ),
+    list(
+        "klamm.standby.own.users",
+        "",
+        Any,
+        "Users whose passwords, ACLs and quotas a standby never takes from its source. The operator lists those of \
+         its User resources here.",
+    )
+    .cluster_wide(),
     long(
         "klamm.standby.throttled.rate",
         "9223372036854775807",

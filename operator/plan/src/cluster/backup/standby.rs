@@ -23,6 +23,9 @@ const TENANT_OFFSETS: &str = ".*klamm-worker-offsets";
 /// The status lists this many problems.
 const PROBLEMS_MAX: usize = 10;
 
+/// The dynamic setting with the names of the Users, for which a standby copies nothing.
+pub const OWN_USERS: &str = keys::KLAMM_STANDBY_OWN_USERS.name;
+
 /// The message of a resource that waits.
 pub const AWAITS_PROMOTION: &str = "the Cluster is a standby; this takes effect after its promotion";
 

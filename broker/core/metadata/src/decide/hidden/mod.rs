@@ -53,6 +53,12 @@ table! {
     Cluster TICKET: BTreeMap<BrokerId, String> = "klamm.restart.ticket";
     Cluster MINIMUM_FROM_FILE: Str = super::minimum::FROM_FILE;
     Cluster STANDBY: standby::Role = "klamm.standby.role";
+    Cluster SOURCE: Str = "klamm.standby.source";
+    // The value of klamm.standby.bootstrap.servers at the time at which `SOURCE` was stored.
+    Cluster REPLACED_SOURCE: Str = "klamm.standby.source.replaces";
+    Cluster REJOIN: standby::Rejoin = "klamm.standby.rejoin";
+    Cluster PROMOTED: bool = "klamm.standby.promoted.{text}";
+    Cluster COPIED_ACCESS: Vec<u64> = "klamm.standby.copied.{number}";
 
     Migration MIGRATION: migration::Stage = migration::MIGRATION;
     // The highest feature levels that Kafka's last controllers supported.
@@ -96,6 +102,7 @@ table! {
     // Earlier versions keep this prefix out of backups too, so a restore gives ordinary topics.
     Restored MIRROR: standby::Mirror = "klamm.restored.mirror";
     Restored STOPPED: standby::Stop = "klamm.restored.mirror.stopped.{number}";
+    Restored CUT: standby::Cut = "klamm.restored.mirror.cut.{number}";
 
     // Later versions add their settings below these prefixes.
     History LATER_DELETED: Str = "klamm.bucket.deleted.{text}";

@@ -1,14 +1,17 @@
 //! `klamm standby`. The active controller decides everything; these commands repeat their request until it is done.
 
+mod rejoin;
+
 use crate::{
     backup::iso,
     connection::Connection,
     output::{self, Format, escape},
 };
-use anyhow::{Context, bail, ensure};
+use anyhow::{Context, anyhow, bail, ensure};
 use clap::{Args, Subcommand};
 use klamm_client::{ClientError, check_error_code};
 use klamm_evidence::{MirrorState, Standby, StandbyRole, StandbyTopic};
+use klamm_metadata::decide::standby::TopicPattern;
 use klamm_private::{
     AwaitPromotion, ChangeStandby, DescribeStandby, Failure, Outcome, PrivateRequest, StandbyAction,
 };
@@ -19,6 +22,9 @@ use serde_json::{Value, json};
 use std::time::{Duration, Instant};
 
 const ASK_AGAIN_AFTER: Duration = Duration::from_millis(250);
+
+/// The controller needs a few rounds through the source to tell what a promotion waits for.
+const DRY_RUN_MAX: Duration = Duration::from_secs(10);
 
 #[derive(Args)]
 pub struct Arguments {
@@ -40,6 +46,12 @@ enum Action {
     Promote {
         #[command(flatten)]
         promotion: Promotion,
+        /// Only show the topics, and what is in the way; the exit code is 1 if anything is
+        #[arg(long)]
+        dry_run: bool,
+        /// Go on although the status lists something that cannot be copied or read
+        #[arg(long)]
+        accept_differences: bool,
     },
     /// Make copies writable although the source is lost; without --execute, show what would be lost and aborted
     Failover {
@@ -48,7 +60,7 @@ enum Action {
         /// Carry out the failover
         #[arg(long)]
         execute: bool,
-        /// Fail over although the source is alive; both clusters then take records
+        /// Fail over although the source is alive, so that both clusters take records, or a rejoin is not done
         #[arg(long)]
         force: bool,
     },
@@ -60,11 +72,15 @@ enum Action {
         #[command(flatten)]
         connection: Connection,
     },
+    /// Follow the other cluster after a failover or a drill; without --execute, show what only this cluster has
+    Rejoin(rejoin::Arguments),
 }
 
 #[derive(Args)]
 struct Promotion {
-    /// Only these topics [default: the whole cluster, which then stops being a standby]
+    /// Only these topics. A prefix ends with *, as in 'shop.*' [default: the whole cluster, which then stops being a
+    /// standby]
+    #[arg(value_name = "PATTERN")]
     topics: Vec<String>,
     /// Longest wait, such as 30s or 10m
     #[arg(long, value_name = "DURATION", default_value = "2m", value_parser = parse_wait)]
@@ -83,7 +99,13 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<()> {
     let format = arguments.output;
     match arguments.action {
         Action::Status { connection } => print_status(&describe(&connection.cluster()?).await?, format),
-        Action::Promote { promotion } => promote(&promotion, StandbyAction::Promote, false, format).await,
+        Action::Promote { promotion, dry_run: true, accept_differences } => {
+            preview_promotion(&promotion, accept_differences, format).await
+        }
+        Action::Promote { promotion, dry_run: false, accept_differences } => {
+            promote(&promotion, StandbyAction::Promote, accept_differences, format).await
+        }
+        Action::Rejoin(arguments) => rejoin::run(&arguments, format).await,
         Action::Failover { promotion, execute: true, force } => {
             promote(&promotion, StandbyAction::Failover, force, format).await
         }
@@ -104,16 +126,20 @@ fn accepted<T>(outcome: Outcome<T>) -> anyhow::Result<T> {
 }
 
 /// Waits for an active controller.
-async fn describe(cluster: &Cluster) -> anyhow::Result<Standby> {
+async fn ask<R: PrivateRequest>(cluster: &Cluster, request: &R) -> anyhow::Result<R::Response> {
     let began = Instant::now();
     loop {
-        match cluster.call(None, &DescribeStandby).await? {
+        match cluster.call(None, request).await? {
             Err(Failure::Refused(code, _)) if code.is_retriable() && began.elapsed() < cluster.timeout() => {
                 tokio::time::sleep(ASK_AGAIN_AFTER).await;
             }
             outcome => return accepted(outcome),
         }
     }
+}
+
+async fn describe(cluster: &Cluster) -> anyhow::Result<Standby> {
+    ask(cluster, &DescribeStandby).await
 }
 
 /// Repeats a request, which is harmless, until it waits for nothing.
@@ -145,9 +171,56 @@ async fn repeat<R: PrivateRequest<Response = Vec<String>>>(
 }
 
 impl Promotion {
-    fn includes(&self, topic: &StandbyTopic) -> bool {
-        self.topics.is_empty() || self.topics.contains(&topic.name)
+    fn request(&self, action: StandbyAction, is_forced: bool) -> ChangeStandby {
+        let topics = self.topics.iter().map(|name| Str::from(name.as_str())).collect();
+        ChangeStandby { topics, is_forced, ..action.into() }
     }
+
+    fn patterns(&self) -> anyhow::Result<Vec<TopicPattern>> {
+        self.topics
+            .iter()
+            .map(|text| TopicPattern::parse(text).map_err(|refused| anyhow!(refused.message)))
+            .collect()
+    }
+
+    /// Returns the status with only the topics that it includes.
+    async fn describe(&self, cluster: &Cluster) -> anyhow::Result<Standby> {
+        let patterns = self.patterns()?;
+        let mut status = describe(cluster).await?;
+
+        status
+            .topics
+            .retain(|topic| patterns.is_empty() || patterns.iter().any(|one| one.matches(&topic.name)));
+        Ok(status)
+    }
+}
+
+async fn preview_promotion(promotion: &Promotion, is_forced: bool, format: Format) -> anyhow::Result<()> {
+    let cluster = promotion.connection.cluster()?;
+    let request = AwaitPromotion(promotion.request(StandbyAction::Promote, is_forced));
+    let deadline = Instant::now() + promotion.wait.min(DRY_RUN_MAX);
+
+    let mut obstacles = ask(&cluster, &request).await?;
+    while !obstacles.is_empty() && Instant::now() < deadline {
+        tokio::time::sleep(ASK_AGAIN_AFTER).await;
+        obstacles = ask(&cluster, &request).await?;
+    }
+
+    let mut status = promotion.describe(&cluster).await?;
+    status.topics.retain(|topic| topic.state != MirrorState::Promoted);
+    if format == Format::Json {
+        output::json(&json!({ "topics": status.topics, "obstacles": obstacles }))?;
+    } else {
+        print_topics(&status, format)?;
+        print_list("In the way", &obstacles)?;
+    }
+
+    ensure!(obstacles.is_empty(), "the promotion would wait");
+    output::progress(format_args!(
+        "nothing is in the way of {}",
+        output::counted(status.topics.len(), "topic")
+    ));
+    Ok(())
 }
 
 async fn promote(
@@ -157,22 +230,20 @@ async fn promote(
     format: Format,
 ) -> anyhow::Result<()> {
     let cluster = promotion.connection.cluster()?;
-    let mut topics: Vec<_> = promotion.topics.iter().map(|name| Str::from(name.as_str())).collect();
-    topics.extend(is_forced.then(|| Str::from(klamm_standby::FORCED)));
+    let request = promotion.request(action, is_forced);
     let deadline = Instant::now().checked_add(promotion.wait).context("--wait is too long")?;
 
     if action == StandbyAction::Promote {
-        repeat(&cluster, &AwaitPromotion(topics.clone()), deadline).await?;
+        repeat(&cluster, &AwaitPromotion(request.clone()), deadline).await?;
 
         // They name the groups that keep their own offsets, and end with the promotion.
         for note in describe(&cluster).await?.notes {
             output::progress(format_args!("note: {}", escape(&note)));
         }
     }
-    repeat(&cluster, &ChangeStandby { action, topics }, deadline).await?;
+    repeat(&cluster, &request, deadline).await?;
 
-    let mut status = describe(&cluster).await?;
-    status.topics.retain(|topic| promotion.includes(topic));
+    let status = promotion.describe(&cluster).await?;
     if format == Format::Json {
         return output::json(&json!({ "role": status.role, "topics": status.topics }));
     }
@@ -203,15 +274,16 @@ async fn promote(
 }
 
 async fn preview_failover(promotion: &Promotion, format: Format) -> anyhow::Result<()> {
-    let mut status = describe(&promotion.connection.cluster()?).await?;
+    let mut status = promotion.describe(&promotion.connection.cluster()?).await?;
     ensure!(status.role != StandbyRole::Primary, "this cluster is no standby");
-    if let Some(name) =
-        promotion.topics.iter().find(|name| status.topics.iter().all(|topic| topic.name != **name))
-    {
-        bail!("this cluster has no copy of a topic {name}");
+    for name in promotion.patterns()?.iter().filter(|pattern| pattern.prefix().is_none()) {
+        ensure!(
+            status.topics.iter().any(|topic| name.matches(&topic.name)),
+            "this cluster has no copy of a topic {name}"
+        );
     }
 
-    status.topics.retain(|topic| promotion.includes(topic) && topic.state != MirrorState::Promoted);
+    status.topics.retain(|topic| topic.state != MirrorState::Promoted);
     if format == Format::Json {
         return output::json(&json!(status));
     }
@@ -226,6 +298,7 @@ async fn preview_failover(promotion: &Promotion, format: Format) -> anyhow::Resu
     });
     output::rows(format, &["TOPIC", "RPO", "KNOWN LOSS", "ABORTED TRANSACTIONS"], &Vec::from_iter(rows))?;
     print_problems(&status)?;
+    print_list("Not copied", &status.differences)?;
     output::line(format_args!(
         "What the source has got within the RPO would be lost. Consumers would repeat what they have read since their \
          offsets were copied ({}). --execute carries out the failover.",
@@ -289,14 +362,13 @@ async fn demote(cluster: &Cluster, is_forced: bool, format: Format) -> anyhow::R
         check_workers_are_stopped(cluster).await?;
     }
 
-    let request = ChangeStandby { action: StandbyAction::Demote, topics: Vec::new() };
-    repeat(cluster, &request, Instant::now() + cluster.timeout()).await?;
+    repeat(cluster, &ChangeStandby::from(StandbyAction::Demote), Instant::now() + cluster.timeout()).await?;
 
     let status = describe(cluster).await?;
     let next = match &status.source {
         Some(source) => format!("it follows {source} once that is promoted"),
         None => {
-            "to follow the other cluster, it needs spec.standby or klamm.standby.bootstrap.servers".to_owned()
+            "once the other cluster is promoted, `klamm standby rejoin --to HOST:PORT` follows it".to_owned()
         }
     };
     output::done(format, format!("the cluster refuses producers; {next}"), &json!(status))
@@ -313,12 +385,7 @@ fn print_status(status: &Standby, format: Format) -> anyhow::Result<()> {
 
     let source = escape(status.source.as_deref().unwrap_or("no source"));
     match status.role {
-        StandbyRole::Primary if status.source.is_none() => return output::line("this cluster is no standby"),
-        StandbyRole::Primary => {
-            return output::line(format_args!(
-                "this cluster is no standby; `klamm standby demote` has it follow {source}"
-            ));
-        }
+        StandbyRole::Primary => return output::line("this cluster is no standby"),
         StandbyRole::Promoted => output::line("role:           promoted")?,
         StandbyRole::Standby => {
             output::line(format_args!("role:           standby of {source}"))?;
@@ -332,21 +399,28 @@ fn print_status(status: &Standby, format: Format) -> anyhow::Result<()> {
 
     if !status.topics.is_empty() {
         output::line("")?;
-        let rows: Vec<_> = status.topics.iter().map(topic_row).collect();
-        output::rows(format, &["TOPIC", "STATE", "PARTITIONS", "RPO", "LAG"], &rows)?;
+        print_topics(status, format)?;
     }
     print_problems(status)?;
 
-    let lists = [
-        ("Notes", &status.notes),
-        ("Skipped settings", &status.skipped_settings),
-        ("Principals that only the source has", &status.missing_principals),
-    ];
-    for (title, lines) in lists.into_iter().filter(|(_, lines)| !lines.is_empty()) {
+    print_list("Not copied, so that a promotion needs --accept-differences", &status.differences)?;
+    print_list("Notes", &status.notes)?;
+    print_list("Skipped settings", &status.skipped_settings)?;
+    print_list("Access that does not follow the source", &status.own_access)?;
+    print_list("Promoted patterns", &status.promoted_patterns)?;
+    print_list("Records that were cut, until you delete these topics", &status.cut_topics)
+}
+
+fn print_list(title: &str, lines: &[String]) -> anyhow::Result<()> {
+    if !lines.is_empty() {
         output::line(format_args!("\n{title}:"))?;
-        lines.iter().try_for_each(|line| output::line(format_args!("  {}", escape(line))))?;
     }
-    Ok(())
+    lines.iter().try_for_each(|line| output::line(format_args!("  {}", escape(line))))
+}
+
+fn print_topics(status: &Standby, format: Format) -> anyhow::Result<()> {
+    let rows: Vec<_> = status.topics.iter().map(topic_row).collect();
+    output::rows(format, &["TOPIC", "STATE", "PARTITIONS", "RPO", "LAG"], &rows)
 }
 
 fn topic_row(topic: &StandbyTopic) -> Vec<Value> {

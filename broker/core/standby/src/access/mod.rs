@@ -1,0 +1,287 @@
+//! Copies passwords, ACLs, quotas and group settings.
+//!
+//! 1. The decision that writes a copy also stores its fingerprint. Only an entry with a stored fingerprint is changed
+//!    or deleted, and only if the source has shown all entries of its kind.
+//! 2. So whatever somebody makes or changes here is this cluster's own. A copy that somebody deletes here keeps its
+//!    fingerprint, and stays away.
+//! 3. Nothing is copied for this cluster's super users, for its administrators and nodes, and for the users of
+//!    `klamm.standby.own.users`. No copy takes the cluster away from them.
+//! 4. A former primary takes all its other entries for copies.
+
+mod entries;
+#[cfg(test)]
+mod tests;
+
+pub use entries::{AccessKey, AccessKind, AccessValue};
+
+use crate::{Supervisor, topics::RECORDS_PER_DECISION};
+use entries::{Entries, Writer, entries_of};
+use klamm_metadata::{
+    Image, Record,
+    decide::standby::{CopiedAccess, Role, TopicPattern},
+};
+use klamm_security::acl::{Acl, Operation, Permission, ResourceType, WILDCARD_PRINCIPAL};
+use klamm_settings::{Layers, broker_def, elements, keys};
+use klamm_types::{Mono, Str, Uuid};
+use std::collections::{BTreeMap, BTreeSet};
+
+const ANONYMOUS: &str = "User:ANONYMOUS";
+
+/// Applications notice these settings of brokers, and no topic carries them.
+pub const COMPARED_DEFAULTS: [&str; 4] = [
+    "auto.create.topics.enable",
+    "num.partitions",
+    "offsets.retention.minutes",
+    "transaction.max.timeout.ms",
+];
+
+#[derive(Clone, Debug, Default)]
+pub struct SourceAccess {
+    pub cluster: Str,
+    pub began: Mono,
+    pub entries: BTreeMap<AccessKey, AccessValue>,
+    /// `entries` has all of these kinds.
+    pub complete: BTreeSet<AccessKind>,
+    /// The questions that the source refuses, each with its remedy.
+    pub refusals: Vec<String>,
+    /// The users with a password, if the source does not reveal their keys.
+    pub users: BTreeSet<Str>,
+    /// The values of [`COMPARED_DEFAULTS`].
+    pub defaults: BTreeMap<Str, Str>,
+}
+
+/// What the last copy has left different.
+#[derive(Debug, Default)]
+pub(crate) struct Comparison {
+    pub began: Mono,
+    pub differences: Vec<String>,
+    pub missing_users: Vec<String>,
+    pub own: Vec<String>,
+}
+
+/// The entries of this cluster, and the rules for them.
+struct Own {
+    entries: Entries,
+    copied: CopiedAccess,
+    /// The principals of step 3.
+    guarded: BTreeSet<String>,
+    /// Everybody may use the cluster only as long as it has no ACL.
+    is_open_cluster: bool,
+    copies_open_acls: bool,
+}
+
+impl Own {
+    fn of(image: &Image, layers: Layers<'_>) -> Self {
+        let (entries, copied) = (entries_of(image), CopiedAccess::of(image));
+
+        let super_users = layers.read(keys::SUPER_USERS);
+        let mut guarded = BTreeSet::from_iter(super_users.split(';').map(|name| name.trim().to_owned()));
+        guarded
+            .extend(elements(&layers.read(keys::KLAMM_STANDBY_OWN_USERS)).map(|name| format!("User:{name}")));
+
+        let own = entries.iter().filter(|(key, value)| !copied.0.contains(&key.fingerprint(value)));
+        let on_cluster =
+            Vec::from_iter(own.filter_map(|(key, _)| key.acl()).filter(|acl| is_on_cluster(acl)));
+        for acl in on_cluster.iter().filter(|acl| acl.permission == Permission::Allow) {
+            if matches!(acl.operation, Operation::All | Operation::Alter | Operation::ClusterAction) {
+                guarded.insert(acl.principal.to_string());
+            }
+        }
+
+        let is_open_cluster = on_cluster.is_empty() && layers.read(keys::ALLOW_EVERYONE_IF_NO_ACL_FOUND);
+        let copies_open_acls = layers.read(keys::KLAMM_STANDBY_COPY_OPEN_ACLS);
+        Self { entries, copied, guarded, is_open_cluster, copies_open_acls }
+    }
+
+    fn is_guarded(&self, key: &AccessKey) -> bool {
+        key.is_revocation() || key.principal().is_some_and(|principal| self.guarded.contains(&principal))
+    }
+
+    fn unguarded(&self) -> impl Iterator<Item = (&AccessKey, &AccessValue)> {
+        self.entries.iter().filter(|(key, _)| !self.is_guarded(key))
+    }
+
+    /// The reason why this cluster does not take an ACL.
+    fn objection(&self, acl: &Acl) -> Option<&'static str> {
+        let is_for_all = acl.principal == WILDCARD_PRINCIPAL;
+        if is_on_cluster(acl) && (self.is_open_cluster || (is_for_all && acl.permission == Permission::Deny))
+        {
+            return Some("it could lock out the nodes and the administrators of this cluster");
+        }
+
+        let is_open = acl.permission == Permission::Allow && (is_for_all || acl.principal == ANONYMOUS);
+        (is_open && !self.copies_open_acls).then_some("that needs klamm.standby.copy.open.acls=true")
+    }
+}
+
+fn is_on_cluster(acl: &Acl) -> bool {
+    acl.pattern.resource_type == ResourceType::Cluster
+}
+
+/// Step 4.
+pub(crate) fn hand_over(image: &Image, layers: Layers<'_>) -> Vec<Record> {
+    let own = Own::of(image, layers);
+    CopiedAccess(own.unguarded().map(|(key, value)| key.fingerprint(value)).collect()).records(image)
+}
+
+/// What the teams that have moved here may need, although the source deletes it.
+struct Needs {
+    patterns: Vec<TopicPattern>,
+    /// Those with an ACL for one of the patterns. `None` without any such ACL, because then each user may need them.
+    principals: Option<BTreeSet<String>>,
+}
+
+impl Needs {
+    fn of(image: &Image, own: &Own) -> Self {
+        let patterns = Vec::from_iter(TopicPattern::promoted(image));
+        let acls = own.entries.keys().filter_map(AccessKey::acl);
+        let acls = acls.filter(|acl| patterns.iter().any(|pattern| pattern.overlaps(&acl.pattern)));
+
+        let principals = BTreeSet::from_iter(acls.map(|acl| acl.principal.to_string()));
+        Self { patterns, principals: Some(principals).filter(|all| !all.is_empty()) }
+    }
+
+    fn includes(&self, key: &AccessKey) -> bool {
+        match key.acl().filter(|acl| acl.pattern.resource_type == ResourceType::Topic) {
+            _ if self.patterns.is_empty() => false,
+            Some(acl) => self.patterns.iter().any(|pattern| pattern.overlaps(&acl.pattern)),
+            None => self.principals.as_ref().zip(key.principal()).is_none_or(|(all, own)| all.contains(&own)),
+        }
+    }
+}
+
+impl SourceAccess {
+    pub(crate) fn lost_in_rejoin(&self, image: &Image, layers: Layers<'_>) -> Vec<String> {
+        let own = Own::of(image, layers);
+        let is_lost = |key: &&AccessKey| {
+            !Role::is_standby(image)
+                && self.complete.contains(&key.kind())
+                && !self.entries.contains_key(*key)
+        };
+        own.unguarded().map(|(key, _)| key).filter(is_lost).map(AccessKey::to_string).collect()
+    }
+
+    /// Returns the entries to write or remove, and the fingerprints that stay if none of that happens.
+    fn compare<'a>(
+        &'a self,
+        own: &'a Own,
+        needs: &Needs,
+        found: &mut Comparison,
+    ) -> (Vec<(&'a AccessKey, Option<&'a AccessValue>)>, CopiedAccess) {
+        let mut changes = Vec::new();
+        let mut copied = CopiedAccess::default();
+
+        for (key, value) in own.unguarded() {
+            let fingerprint = key.fingerprint(value);
+            let is_copy = own.copied.0.contains(&fingerprint);
+            let theirs = self.entries.get(key);
+
+            if self.complete.contains(&key.kind()) && theirs != Some(value) {
+                if !is_copy || (theirs.is_none() && needs.includes(key)) {
+                    let relation = if theirs.is_some() { "was set here" } else { "is only here" };
+                    found.own.push(format!("{key} {relation}"));
+                    continue;
+                }
+                changes.push((key, theirs));
+            }
+            copied.0.extend(is_copy.then_some(fingerprint));
+        }
+
+        let missing =
+            self.entries.iter().filter(|(key, _)| !own.entries.contains_key(*key) && !own.is_guarded(key));
+        for (key, value) in missing {
+            let fingerprint = key.fingerprint(value);
+            if own.copied.0.contains(&fingerprint) {
+                copied.0.insert(fingerprint);
+                found.own.push(format!("{key} was deleted here"));
+            } else if let Some(reason) = key.acl().and_then(|acl| own.objection(acl)) {
+                found.differences.push(format!("{key} is not copied, because {reason}"));
+            } else {
+                changes.push((key, Some(value)));
+            }
+        }
+
+        // One decision may not hold them all. So those go first that take access away.
+        changes.sort_by_key(|(key, value)| is_deny(key) != value.is_some());
+        (changes, copied)
+    }
+
+    fn compare_users_and_defaults(&self, own: &Own, layers: Layers<'_>, found: &mut Comparison) {
+        let users = own.entries.keys().filter(|key| key.kind() == AccessKind::Passwords);
+        let users = BTreeSet::from_iter(users.filter_map(AccessKey::principal));
+
+        for user in self.users.iter().map(|name| format!("User:{name}")).filter(|user| !users.contains(user))
+        {
+            found.differences.push(format!("{user} has no password here, and the source does not reveal it"));
+            found.missing_users.push(user);
+        }
+        for (name, theirs) in &self.defaults {
+            let ours = broker_def(name).ok().and_then(|definition| layers.broker_value(definition));
+            if let Some(ours) = ours.filter(|ours| ours != theirs) {
+                found.differences.push(format!("{name} is {ours} here, and {theirs} in the source"));
+            }
+        }
+    }
+}
+
+fn is_deny(key: &AccessKey) -> bool {
+    key.acl().is_some_and(|acl| acl.permission == Permission::Deny)
+}
+
+impl Supervisor {
+    /// Returns the next records, and true if they are not all.
+    pub fn copy_access(
+        &mut self,
+        image: &Image,
+        theirs: &SourceAccess,
+        layers: Layers<'_>,
+        mut new_id: impl FnMut() -> Uuid,
+    ) -> (Vec<Record>, bool) {
+        if !Role::of(image).is_some_and(|role| !role.is_promoted && role.source_cluster == theirs.cluster) {
+            return (Vec::new(), false);
+        }
+
+        let own = Own::of(image, layers);
+        let mut found =
+            Comparison { began: theirs.began, differences: theirs.refusals.clone(), ..Comparison::default() };
+        theirs.compare_users_and_defaults(&own, layers, &mut found);
+        let (changes, mut copied) = theirs.compare(&own, &Needs::of(image, &own), &mut found);
+
+        let acl_ids = image.security().acls().iter().map(|(id, acl)| (&**acl, *id)).collect();
+        let writer = Writer { image, file: layers.file, acl_ids };
+        let mut records = Vec::new();
+        let mut lacks_deny = false;
+        let mut has_more = false;
+
+        for (key, value) in changes {
+            has_more = records.len() >= RECORDS_PER_DECISION;
+            if has_more {
+                break;
+            }
+            if lacks_deny && key.acl().is_some() && value.is_some() && !is_deny(key) {
+                continue;
+            }
+
+            match writer.records(key, value, &mut new_id) {
+                Ok(more) => {
+                    records.extend(more);
+                    if let Some(former) = own.entries.get(key) {
+                        copied.0.remove(&key.fingerprint(former));
+                    }
+                    copied.0.extend(value.map(|value| key.fingerprint(value)));
+                }
+                Err(refused) => {
+                    lacks_deny |= is_deny(key);
+                    let effect = if is_deny(key) { ", and so is no further Allow" } else { "" };
+                    found.differences.push(format!("{key} is not copied{effect}: {}", refused.message));
+                }
+            }
+        }
+
+        records.extend(copied.records(image));
+        if !has_more {
+            self.access = Some(found);
+        }
+        (records, has_more)
+    }
+}
