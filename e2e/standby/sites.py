@@ -1,11 +1,14 @@
 """Two secured clusters of Klamm. The plain listener of `bootstrap` is for the test, and `secure` for the users."""
 
-from confluent_kafka import Consumer, KafkaError, TopicPartition
+import contextlib
+
+from confluent_kafka import Consumer, KafkaError, KafkaException, TopicPartition
 from harness.klamm import Cluster, klamm, write_properties
 from harness.processes import ports
 from secured_kafka import SCRAM
 
 AUTHORIZER = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
+REFUSALS = {KafkaError.TOPIC_AUTHORIZATION_FAILED, KafkaError._AUTHENTICATION}
 
 # The table in docs/guides/standby.md.
 STANDBY_RIGHTS = {
@@ -69,10 +72,14 @@ class Site(Cluster):
             consumer.assign([TopicPartition(topic, 0, -2)])
             for _ in range(600):
                 record = consumer.poll(0.1)
-                code = record and record.error() and record.error().code()
-                if record is not None and code is None:
+                if record is not None and not record.error():
                     return True
-                if code == KafkaError.TOPIC_AUTHORIZATION_FAILED or KafkaError._AUTHENTICATION in errors:
+                if record is not None:
+                    errors.append(record.error())
+                # librdkafka reports no error for an assigned topic that it may not even describe.
+                with contextlib.suppress(KafkaException):
+                    errors.append(consumer.list_topics(topic, timeout=0.5).topics[topic].error)
+                if {error.code() for error in errors if error} & REFUSALS:
                     return False
             raise TimeoutError(f"{user} gets no answer for {topic}")
         finally:

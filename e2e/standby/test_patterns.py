@@ -1,6 +1,6 @@
 """Teams move one by one."""
 
-from confluent_kafka import Consumer, KafkaError
+from confluent_kafka import Consumer, KafkaError, TopicPartition
 from harness.klamm import klamm
 from harness.processes import eventually
 from standbys import begin, command, problems, refusal, standby_of, transactional, values, wait_for_problem
@@ -23,7 +23,7 @@ def test_a_promoted_pattern_is_its_teams(source, tmp_path):
         return consumer
 
     consumer = consume()
-    consumer.commit(asynchronous=False)
+    consumer.commit(offsets=[TopicPartition("shop.orders", 0, 1)], asynchronous=False)
     dry_run = run("standby", "promote", "shop.*", "--dry-run")
     assert dry_run.returncode == 1 and "the group shop still consumes shop.orders" in dry_run.stdout
     assert "shop.counts" in dry_run.stdout and "bank.payments" not in dry_run.stdout

@@ -78,13 +78,15 @@ def test_a_former_primary_is_cut_at_the_fork_also_on_a_replica_that_was_down(tmp
     assert command(west, "status")["role"] == "primary"
 
     west.nodes[2].stop()
+    sent = metric(east.http[0], "klamm_topic_sent_bytes_total")
     saved = rejoin(west, east)["orders"]
     assert records(west, saved, "read_uncommitted") == before[30:]
     assert values(west, saved) == [b"lost", b"committed"]
     assert refusal(west, saved) == KafkaError.POLICY_VIOLATION
+    eventually("it has the new records", lambda: values(west, "orders")[-1] == b"new")
+    assert metric(east.http[0], "klamm_topic_sent_bytes_total") - sent < 1_500_000, "at most one batch is read again"
     wait_until_equal(east, west, "orders")
     assert committed(west, "late") == {}
-    assert metric(east.http[0], "klamm_topic_sent_bytes_total") < 4_000_000, "only the test has read the old records"
 
     # The address is stored, and the replica leads with the new records.
     west.start()

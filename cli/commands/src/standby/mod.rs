@@ -171,9 +171,10 @@ async fn repeat<R: PrivateRequest<Response = Vec<String>>>(
 }
 
 impl Promotion {
-    fn request(&self, action: StandbyAction, is_forced: bool) -> ChangeStandby {
+    fn request(&self, action: StandbyAction, is_forced: bool) -> anyhow::Result<ChangeStandby> {
+        self.patterns()?;
         let topics = self.topics.iter().map(|name| Str::from(name.as_str())).collect();
-        ChangeStandby { topics, is_forced, ..action.into() }
+        Ok(ChangeStandby { topics, is_forced, ..action.into() })
     }
 
     fn patterns(&self) -> anyhow::Result<Vec<TopicPattern>> {
@@ -197,7 +198,7 @@ impl Promotion {
 
 async fn preview_promotion(promotion: &Promotion, is_forced: bool, format: Format) -> anyhow::Result<()> {
     let cluster = promotion.connection.cluster()?;
-    let request = AwaitPromotion(promotion.request(StandbyAction::Promote, is_forced));
+    let request = AwaitPromotion(promotion.request(StandbyAction::Promote, is_forced)?);
     let deadline = Instant::now() + promotion.wait.min(DRY_RUN_MAX);
 
     let mut obstacles = ask(&cluster, &request).await?;
@@ -230,7 +231,7 @@ async fn promote(
     format: Format,
 ) -> anyhow::Result<()> {
     let cluster = promotion.connection.cluster()?;
-    let request = promotion.request(action, is_forced);
+    let request = promotion.request(action, is_forced)?;
     let deadline = Instant::now().checked_add(promotion.wait).context("--wait is too long")?;
 
     if action == StandbyAction::Promote {
