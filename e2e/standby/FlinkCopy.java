@@ -32,6 +32,7 @@ final class FlinkCopy {
         settings.setString("rest.bind-port", "0");
         if (arguments.length > 2) {
             settings.setString("execution.state-recovery.path", arguments[2]);
+            settings.setString("execution.state-recovery.ignore-unclaimed-state", "true");
         }
 
         var source = KafkaSource.<String>builder()
@@ -52,7 +53,8 @@ final class FlinkCopy {
             .build();
 
         var flink = StreamExecutionEnvironment.createLocalEnvironment(1, settings);
-        flink.fromSource(source, WatermarkStrategy.noWatermarks(), "orders").uid("source").sinkTo(sink).uid("sink");
+        var orders = flink.fromSource(source, WatermarkStrategy.noWatermarks(), "orders").uid("source");
+        orders.sinkTo(sink).uid("sink for " + client.getProperty("bootstrap.servers")); // as the guide says
         flink.execute("copy");
     }
 }
