@@ -11,7 +11,7 @@ from harness import eventually, http, install
 from harness.klamm import write_properties
 from harness.processes import Process
 from sites import Site, login
-from standbys import command, committed, problems, records, register, values, wait_until_equal
+from standbys import command, commits, problems, records, register, values, wait_until_equal
 from word_count import start_count
 
 BACKLOG = 20_000
@@ -86,8 +86,8 @@ def test_failover_rejoin_and_switch_back(tmp_path):
 
     with running(write, west):
         applications = Applications(west, checkpoints)
-        applications.flink.wait_until("a checkpoint is on the standby", lambda: committed(east, "flink") and shipped(east))
-        applications.streams.wait_until("Streams has offsets on the standby", lambda: committed(east, "count"))
+        applications.flink.wait_until("a checkpoint is on the standby", lambda: commits(east, "flink") and shipped(east))
+        applications.streams.wait_until("Streams has offsets on the standby", lambda: commits(east, "count"))
 
         def is_open():
             status = command(east, "status")
