@@ -265,6 +265,7 @@ def test_the_console_records_each_route(tmp_path):
     post("/topics/t/redrive", ann.hidden("/topics/t/redrive?topic=orders"))
     post("/groups/g/reset", {"offsets": "t:0:0"})
     post("/groups/g/max-lag", {"limit": "5m"})
+    post("/groups/g/discards", {"do": "forget"})
     post("/groups/g/delete", {})
     topic = ann.hidden("/topics/t/empty") | {"name": "t"}
     post("/topics/t/empty", topic)

@@ -425,6 +425,15 @@ groups:
       summary: "The consumers of a group restart at the same offset"
       description: "The records from this offset on wait. Often one of them is a poison pill that crashes each consumer."
       runbook: "`klamm doctor` names the group, the partition and the offset. Read the consumer's log. Fix the consumer, or stop it and skip the record with the command that the doctor prints."
+  - alert: KlammGroupDiscardedRecords
+    expr: "(klamm_health_group{check=\"discarded-records\"} or last_over_time(klamm_health_group{check=\"discarded-records\"}[90s]) and on (job, instance) up == 0) == 1"
+    for: 2m
+    labels:
+      severity: warning
+    annotations:
+      summary: "A share group has discarded records"
+      description: "No consumer has accepted them, and the lag leaves them out. Retention will delete them."
+      runbook: "`klamm groups discarded GROUP` lists the records. Fix the consumer or what it depends on, and add `--redeliver`. If the records are not needed, add `--forget`."
   - alert: KlammGroupFallingBehind
     expr: "(klamm_health_group{check=\"growing-lag\"} or last_over_time(klamm_health_group{check=\"growing-lag\"}[130s]) and on (job, instance) up == 0) == 1"
     for: 15m

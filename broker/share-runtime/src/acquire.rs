@@ -132,10 +132,12 @@ impl Acquisition {
         let drained = || Ok(Step::Done(Delivery { is_drained: true, ..Delivery::default() }));
         let not_leader = |_| refusal(ErrorCode::NotLeaderOrFollower);
         let (share, id) = (&self.share, self.share.local.id);
-        let Some(Some(from)) = share.change(|partition, rules| partition.next_offset(rules))? else {
-            return drained();
-        };
         let log_start = shard.leader(id, share.epoch).map_err(not_leader)?.log().earliest();
+        let next = share.change(|partition, rules| {
+            partition.forget_deleted(log_start);
+            partition.next_offset(rules)
+        });
+        let Some(Some(from)) = next? else { return drained() };
         if from < log_start {
             share.change(|partition, _| partition.skip(from..log_start))?;
             return Ok(Step::Again);

@@ -42,8 +42,14 @@ pub(super) async fn copy_all(broker: &Arc<dyn Host>, share: &LedShare) {
             share.to_copy.notified().await;
             continue;
         };
+        let settings = share.group.settings.read().clone();
+        let Some(name) = settings.dead_letter_topic else {
+            let _ = share.change(|partition, _| partition.discard_letters(&letters));
+            continue;
+        };
+
         // boxed, so that the tasks of groups without dead letters stay small
-        match Box::pin(copy(broker, share, &letters)).await {
+        match Box::pin(copy(broker, share, &letters, name, settings.dead_letter_copies_record)).await {
             Ok(end) => {
                 let _ = share.change(|partition, _| partition.archive(letters.offsets.start..end));
                 (retries, reported) = (RETRIES, None);
@@ -66,9 +72,13 @@ pub(super) async fn copy_all(broker: &Arc<dyn Host>, share: &LedShare) {
 }
 
 /// Copies the first letters, and returns the offset after them.
-async fn copy(broker: &Arc<dyn Host>, share: &LedShare, letters: &DeadLetters) -> Result<Offset, Refused> {
-    let settings = share.group.settings.read().clone();
-    let Some(name) = settings.dead_letter_topic else { return Ok(letters.offsets.end) };
+async fn copy(
+    broker: &Arc<dyn Host>,
+    share: &LedShare,
+    letters: &DeadLetters,
+    name: Str,
+    copies: bool,
+) -> Result<Offset, Refused> {
     let target = target(broker, name, share.local.id).await?;
     let log = read(&**broker, share, letters.offsets.start).await.map_err(refusal)?;
 
@@ -79,7 +89,7 @@ async fn copy(broker: &Arc<dyn Host>, share: &LedShare, letters: &DeadLetters) -
         partition: share.local.id.partition,
         letters: letters.clone(),
         now: broker.world().clock.now().wall,
-        copies: settings.dead_letter_copies_record,
+        copies,
         bytes_max: target.bytes_max,
         compression: target.compression,
     };

@@ -9,6 +9,7 @@ mod acquire;
 mod archived;
 mod coordinator;
 mod dead_letters;
+mod discards;
 mod headers;
 mod host;
 mod metrics;
@@ -21,6 +22,7 @@ mod state;
 mod task;
 
 pub use acquire::{Acquisition, Delivery, acquire};
+pub use discards::resolve_discards;
 pub use host::{ArchivedBatches, Host, StateAnswers};
 pub use metrics::ShareCounters;
 pub use partition::LedShare;

@@ -18,7 +18,7 @@ pub struct LedShare {
     pub(super) group: Arc<LocalGroup>,
     pub(super) counters: ShareCounters,
     inner: Mutex<Inner>,
-    /// Wakes the acknowledgements that wait for a write. A `watch` would wake them in a random order.
+    /// Wakes the requests that wait for the load or a write. A `watch` would wake them in a random order.
     written: Notify,
     pub(super) to_store: Notify,
     pub(super) to_expire: Notify,
@@ -34,7 +34,7 @@ struct Inner {
     stored: Revision,
     /// The sessions that read it.
     watchers: Watchers,
-    /// The time at which the task looks for ended locks.
+    /// The time at which the task looks for ended locks and waits.
     timer: Option<Mono>,
 }
 
@@ -88,7 +88,7 @@ impl LedShare {
             self.written.notify_waiters();
         }
         if let Some(deadline) =
-            partition.deadline().filter(|deadline| timer.is_none_or(|timer| *deadline < timer))
+            partition.deadline(&rules).filter(|deadline| timer.is_none_or(|timer| *deadline < timer))
         {
             *timer = Some(deadline);
             self.to_expire.notify_one();
@@ -97,7 +97,7 @@ impl LedShare {
         Ok(Some(result))
     }
 
-    /// Ends the locks whose time is over. Returns the time at which the next one ends.
+    /// Ends the locks and waits whose time is over. Returns the time at which the next one ends.
     pub(super) fn expire(&self, now: Mono) -> Option<Mono> {
         self.inner.lock().timer.take_if(|timer| *timer <= now);
         let _ = self.change(|partition, rules| partition.expire(now, rules));
@@ -132,6 +132,20 @@ impl LedShare {
         }
     }
 
+    /// Like [`Self::change`], after the load.
+    pub(super) async fn change_loaded<T>(
+        &self,
+        work: impl Fn(&mut SharePartition) -> T,
+    ) -> Result<T, Refused> {
+        loop {
+            let loaded = self.written.notified();
+            if let Some(result) = self.change(|partition, _| work(partition))? {
+                return Ok(result);
+            }
+            loaded.await;
+        }
+    }
+
     /// Marks `interest` whenever records become available by other means than an append.
     pub(super) fn watch(&self, interest: &Arc<Interest>) {
         self.inner.lock().watchers.add(interest);
@@ -147,11 +161,12 @@ impl LedShare {
             inner.state_epoch = state_epoch;
             inner.phase = loaded.map_or_else(Phase::Failed, Phase::Active);
             inner.watchers.notify(PartitionEvent::Committed);
+            self.written.notify_waiters();
         }
     }
 
-    /// The state epoch, and the last start offset that the coordinator has confirmed. `None` unless it is loaded.
-    pub(super) fn stored_state(&self) -> Option<(i32, Offset)> {
+    /// The state epoch, and [`SharePartition::stored_start`]. `None` unless it is loaded.
+    pub(super) fn stored_state(&self) -> Option<(i32, (i32, Offset))> {
         let inner = self.inner.lock();
         let Phase::Active(partition) = &inner.phase else { return None };
         Some((inner.state_epoch, partition.stored_start()))

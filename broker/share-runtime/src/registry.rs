@@ -23,6 +23,7 @@ impl LocalGroup {
         let settings = self.settings.read();
         Rules {
             lock_duration: settings.share_record_lock_duration,
+            release_delay: settings.share_release_delay,
             deliveries_max: settings.share_delivery_count_limit,
             locks_max: settings.share_partition_max_record_locks,
             may_renew: settings.share_renew_acknowledge_enable,

@@ -31,9 +31,13 @@ pub async fn notice_resets(broker: Arc<dyn Host>, session: &Session, added: &[To
     let deadline = now.plus(broker.stretch(ANSWER_MAX));
     let answers = Box::pin(ask_until(Arc::clone(&broker), &session.group.id, items, deadline)).await;
 
-    for (((state_epoch, start), share), answer) in loaded.into_iter().zip(answers) {
-        // A group that was deleted and created again can have the same epoch. But no write moves a start offset back.
-        if answer.is_ok_and(|state| state.state_epoch != state_epoch || state.progress.start < start) {
+    for (((state_epoch, (generation, start)), share), answer) in loaded.into_iter().zip(answers) {
+        let Ok(state) = answer else { continue };
+
+        // A group that was deleted and created again can have the same epoch. But only a write of a later generation
+        // moves a start offset back.
+        let is_rewound = state.progress.start < start && state.progress.generation <= generation;
+        if state.state_epoch != state_epoch || is_rewound {
             broker.shares().discard(&share, refusal(ErrorCode::NotLeaderOrFollower));
         }
     }

@@ -1,4 +1,5 @@
-//! The task of a share partition. It loads the state, stores its changes, ends locks and copies dead letters.
+//! The task of a share partition. It loads the state, stores its changes, ends locks and waits, and copies dead
+//! letters.
 
 use super::{
     LedShare, dead_letters,
@@ -112,7 +113,7 @@ async fn first_offset(broker: &dyn Host, share: &LedShare) -> Result<Offset, Err
 /// Writes the changes, one write at a time, until the coordinator refuses one.
 async fn store(broker: &dyn Host, share: &LedShare, state_epoch: i32) -> Refused {
     loop {
-        let Ok(Some(Some(change))) = share.change(|partition, _| partition.begin_write()) else {
+        let Ok(Some(Some(change))) = share.change(SharePartition::begin_write) else {
             broker.shares().retire(share);
             share.to_store.notified().await;
             continue;
@@ -129,7 +130,10 @@ async fn expire(broker: &dyn Host, share: &LedShare) {
     loop {
         match share.expire(broker.now()) {
             Some(deadline) => _ = broker.world().deadline(deadline, share.to_expire.notified()).await,
-            None => share.to_expire.notified().await,
+            None => {
+                broker.shares().retire(share); // the end of a wait causes no write
+                share.to_expire.notified().await;
+            }
         }
     }
 }

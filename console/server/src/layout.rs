@@ -92,10 +92,12 @@ pub enum Done {
     RestoredWithoutOffsets,
     RestoredWithWarnings,
     Redriven,
+    Redelivered,
+    RedeliveredInPart,
 }
 
 impl Done {
-    const TEXTS: [&str; 12] = [
+    const TEXTS: [&str; 14] = [
         "Created.",
         "Saved.",
         "Deleted.",
@@ -108,6 +110,8 @@ impl Done {
         "The topic is restored, without consumer group offsets.",
         "The topic is restored, with the warnings below.",
         "The dead letters are sent.",
+        "The group gets its discarded records again.",
+        "The group gets some of its discarded records again. The command klamm groups discarded explains the rest.",
     ];
 
     pub fn at(self, address: &str) -> Answer<Redirect> {

@@ -4,7 +4,9 @@ use crate::{
     connectors::{choice, edit},
     layout,
     pages::{acls, connectors, groups, login, overview, quotas, reset, schemas, settings, topic, topics},
-    pages::{deleted_topics, empty, flow, max_lag, register, timeline, topic_uses, transactions, users},
+    pages::{
+        deleted_topics, discards, empty, flow, max_lag, register, timeline, topic_uses, transactions, users,
+    },
     problem::Problem,
     records,
 };
@@ -48,6 +50,7 @@ pub fn all() -> Router {
         .route("/groups", get(groups::list))
         .route("/groups/{name}", get(groups::page))
         .route("/groups/{name}/delete", post(groups::delete))
+        .route("/groups/{name}/discards", post(discards::change))
         .route("/groups/{name}/max-lag", post(max_lag::change))
         .route("/groups/{name}/reset", get(reset::page).post(reset::apply))
         .route("/schemas", get(schemas::list))

@@ -156,10 +156,22 @@ def groups(reader):
 
 
 def share_groups(reader):
+    from confluent_kafka import AcknowledgeType
+    from harness.jobs import JobQueue
+
+    def verdict(number):
+        if 120 <= number < 220:
+            return AcknowledgeType.RELEASE
+        return AcknowledgeType.REJECT if number == 305 else AcknowledgeType.ACCEPT
+
     page = reader.open("docs/guides/share-groups.md")
     reader.run(UP, "echo first | klamm produce hello")
     page.start("kafka-console-share-consumer", "first")
     page.expect("klamm groups describe", "hello")
+
+    reader.run("klamm topics create jobs --partitions 1", "seq 0 399 | klamm produce jobs")
+    queue = JobQueue("localhost:9092", "mailers", "klamm.share.release.delay.ms=0")
+    queue.work(verdict, lambda: queue.discarded() == 101)
     page.follow()
 
 

@@ -65,13 +65,18 @@ fn lower_share_state(key: Bytes, value: Bytes, ends: &dyn RestoredEnds) -> Optio
         ($key:ty, $value:ty) => {{
             let key: $key = decode_key(key).ok()?;
             let (mut value, end): ($value, _) = (decode_value(value).ok()?, end(key.topic_id, key.partition));
-            if value.start_offset <= end && value.state_batches.iter().all(|one| one.last_offset < end) {
+            if value.start_offset <= end
+                && value.state_batches.iter().all(|one| one.last_offset < end)
+                && value.discards.iter().all(|one| one.last_offset < end)
+            {
                 return None;
             }
             value.start_offset = value.start_offset.min(end);
             value.delivery_complete_count = 0;
             value.state_batches.retain(|one| one.first_offset < end);
             value.state_batches.iter_mut().for_each(|one| one.last_offset = one.last_offset.min(end - 1));
+            value.discards.retain(|one| one.first_offset < end);
+            value.discards.iter_mut().for_each(|one| one.last_offset = one.last_offset.min(end - 1));
             encode_value(&value, 0).ok()
         }};
     }

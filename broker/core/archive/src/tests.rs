@@ -8,7 +8,7 @@ use klamm_protocol::{
     coordinator::{decode_value, encode_key, encode_value},
     offset_commit_key::OffsetCommitKey,
     offset_commit_value::OffsetCommitValue,
-    share_snapshot_value::StateBatch,
+    share_snapshot_value::{DiscardedRange, StateBatch},
 };
 use klamm_records::{Batch, BatchBuilder, Compression};
 use klamm_types::{
@@ -231,12 +231,13 @@ fn offsets_of_groups_end_with_their_partition() {
 
     let key = encode_key(&ShareSnapshotKey::default()).unwrap();
     let state_batches = vec![StateBatch { first_offset: 55, last_offset: 70, ..Default::default() }];
-    let value =
-        encode_value(&ShareSnapshotValue { start_offset: 50, state_batches, ..Default::default() }, 0)
-            .unwrap();
+    let discards = vec![DiscardedRange { first_offset: 35, last_offset: 45, ..Default::default() }];
+    let value = ShareSnapshotValue { start_offset: 50, state_batches, discards, ..Default::default() };
+    let value = encode_value(&value, 0).unwrap();
     for (end, expected) in [(80, (50, Some(70))), (60, (50, Some(59))), (40, (40, None))] {
         let value: ShareSnapshotValue = decode_value(lowered(SHARE_GROUP_STATE, &key, &value, end)).unwrap();
         assert_eq!((value.start_offset, value.state_batches.first().map(|one| one.last_offset)), expected);
+        assert_eq!(value.discards[0].last_offset, 45.min(end - 1));
     }
 }
 

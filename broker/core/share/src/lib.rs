@@ -8,6 +8,7 @@
 
 mod coordinator;
 mod dead_letter;
+mod discards;
 mod key;
 pub mod mutants;
 mod partition;
@@ -18,9 +19,10 @@ pub use coordinator::{
     Answer, CoordinatorConfig, KnownTopics, Operation, Prune, ShareCoordinator, ShareState,
 };
 pub use dead_letter::{DeadLetterBatch, DeadLetterWriter, LogExcerpt};
+pub use discards::{Cause, Discard, Discards};
 pub use key::ShareKey;
 pub use partition::{
-    Acknowledgement, Acquired, Cause, Counts, DeadLetters, Demand, LogBatch, Revision, Rules, SharePartition,
+    Acknowledgement, Acquired, Counts, DeadLetters, Demand, LogBatch, Remedy, Revision, Rules, SharePartition,
 };
 pub use progress::{DeliveryState, Progress, StateBatch};
 pub use wire::StateRequest;

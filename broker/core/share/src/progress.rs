@@ -1,5 +1,6 @@
 //! The stored part of a share partition. Locks are not in it.
 
+use crate::Discards;
 use klamm_types::Offset;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -33,17 +34,31 @@ pub struct Progress {
     pub finished: i32,
     /// Records without a batch have not been delivered.
     pub batches: Vec<StateBatch>,
+    pub discards: Discards,
+    /// Counts the changes that have replaced the whole progress. Only those can undo something. The changes of Kafka's
+    /// leaders and of the last release have −1.
+    pub generation: i32,
+    /// This change replaces the progress of all earlier generations.
+    pub is_whole: bool,
 }
 
 impl Progress {
     /// The progress of a group that has read nothing from `start` on.
     #[must_use]
     pub fn at(start: Offset) -> Self {
-        Self { start, finished: if start == Offset::NONE { -1 } else { 0 }, batches: Vec::new() }
+        Self {
+            start,
+            finished: if start == Offset::NONE { -1 } else { 0 },
+            batches: Vec::new(),
+            discards: Discards::default(),
+            generation: 0,
+            is_whole: false,
+        }
     }
 
     /// Forgets the records from `end` on, which a restored partition lacks. Others will get their offsets.
     pub fn cut(&mut self, end: Offset) {
+        self.discards.retain(Offset(0)..end);
         if self.start > end || self.batches.iter().any(|batch| batch.last >= end) {
             self.start = self.start.min(end);
             self.finished = 0;
@@ -59,7 +74,18 @@ impl Progress {
             self.start = change.start;
         }
         self.finished = change.finished;
-        self.batches = flatten(self.batches.iter().chain(&change.batches), self.start);
+        self.discards.extend(change.discards.iter());
+
+        // Records that wait for their redelivery leave thousands of batches, and a change touches few of them.
+        let changed = flatten(change.batches.iter(), self.start);
+        let is_touched = |batch: &mut StateBatch| {
+            let next = changed.partition_point(|one| one.last.0.saturating_add(1) < batch.first.0);
+            batch.first < self.start
+                || changed.get(next).is_some_and(|one| one.first.0 <= batch.last.0.saturating_add(1))
+        };
+        let touched: Vec<_> = self.batches.extract_if(.., is_touched).collect();
+        self.batches.extend(flatten(touched.iter().chain(&changed), self.start));
+        self.batches.sort_by_key(|batch| batch.first);
     }
 }
 
@@ -152,6 +178,17 @@ mod tests {
 
     proptest! {
         #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(932), ..ProptestConfig::default() })]
+
+        #[test]
+        fn a_merge_of_the_touched_batches_equals_that_of_all(
+            old in prop::collection::vec(any_batch(), 0..8),
+            new in prop::collection::vec(any_batch(), 0..4),
+            start in 0..30i64,
+        ) {
+            let mut progress = Progress { batches: flatten(old.iter(), Offset(0)), ..Progress::at(Offset(0)) };
+            progress.merge(&Progress { batches: new.clone(), ..Progress::at(Offset(start)) });
+            prop_assert_eq!(progress.batches, flatten(old.iter().chain(&new), Offset(start)));
+        }
 
         #[test]
         fn each_record_keeps_its_latest_state(batches in prop::collection::vec(any_batch(), 0..8), start in -1..30i64) {

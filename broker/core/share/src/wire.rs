@@ -1,6 +1,6 @@
 //! The five requests to a share coordinator (keys 83 to 87) as lists of operations, for both of their ends.
 
-use crate::{Answer, Operation, Progress, ShareState};
+use crate::{Answer, Discard, Operation, Progress, ShareState};
 use klamm_protocol::{ErrorCode, Refused, Request};
 use klamm_types::{LeaderEpoch, Offset, PartitionIndex, Str, TopicId, TopicIdPartition, Uuid};
 
@@ -127,7 +127,9 @@ state_request! {
     state => {
         state_epoch: state.state_epoch,
         start_offset: state.progress.start.0,
-        state_batches: state.progress.batches.iter().map(Into::into).collect()
+        state_batches: state.progress.batches.iter().map(Into::into).collect(),
+        generation: state.progress.generation,
+        discards: state.progress.discards.iter().map(Into::into).collect()
     },
     found => ShareState {
         state_epoch: found.state_epoch,
@@ -136,6 +138,9 @@ state_request! {
             start: Offset(found.start_offset),
             finished: -1,
             batches: found.state_batches.iter().map(Into::into).collect(),
+            discards: found.discards.iter().map(Discard::from).collect(),
+            generation: found.generation,
+            is_whole: false,
         },
     };
 }
@@ -148,7 +153,10 @@ state_request! {
         leader_epoch: leader_epoch.0,
         start_offset: change.start.0,
         delivery_complete_count: change.finished,
-        state_batches: change.batches.iter().map(Into::into).collect()
+        state_batches: change.batches.iter().map(Into::into).collect(),
+        generation: change.generation,
+        discards: change.discards.iter().map(Into::into).collect(),
+        is_whole: change.is_whole
     },
     data => Operation::Write {
         state_epoch: data.state_epoch,
@@ -157,6 +165,9 @@ state_request! {
             start: Offset(data.start_offset),
             finished: data.delivery_complete_count,
             batches: data.state_batches.iter().map(Into::into).collect(),
+            discards: data.discards.iter().map(Discard::from).collect(),
+            generation: data.generation,
+            is_whole: data.is_whole,
         },
     };
     _ => {},
@@ -181,11 +192,18 @@ state_request! {
         state_epoch: state.state_epoch,
         leader_epoch: state.leader_epoch.0,
         start_offset: state.progress.start.0,
-        delivery_complete_count: state.progress.finished
+        delivery_complete_count: state.progress.finished,
+        generation: state.progress.generation,
+        discards: state.progress.discards.iter().map(Into::into).collect()
     },
     found => ShareState {
         state_epoch: found.state_epoch,
         leader_epoch: LeaderEpoch(found.leader_epoch),
-        progress: Progress { finished: found.delivery_complete_count, ..Progress::at(Offset(found.start_offset)) },
+        progress: Progress {
+            finished: found.delivery_complete_count,
+            discards: found.discards.iter().map(Discard::from).collect(),
+            generation: found.generation,
+            ..Progress::at(Offset(found.start_offset))
+        },
     };
 }

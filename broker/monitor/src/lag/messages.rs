@@ -81,7 +81,9 @@ async fn measure(host: &Arc<dyn Host>, sample: &Sample) -> GroupLags {
 /// Limits the series and the queries of one scrape. Groups with members come first. Each result has the number of
 /// records after its offsets that a share group has finished.
 fn select<'a>(commits: &'a [TopicOffsets], shares: &'a [ShareStarts]) -> Vec<(&'a TopicOffsets, i64)> {
-    let shares = shares.iter().map(|(one, finished)| (one, finished.iter().flatten().sum::<i64>()));
+    let shares = shares
+        .iter()
+        .map(|(one, states)| (one, states.iter().flatten().map(|state| state.finished).sum::<i64>()));
     let mut all: Vec<_> = commits.iter().map(|one| (one, 0)).chain(shares).collect();
 
     all.retain(|(one, _)| !one.offsets.is_empty());

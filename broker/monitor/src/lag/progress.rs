@@ -2,15 +2,18 @@
 
 use super::{
     leaders::Commit,
-    sample::{Sample, ShareStarts},
+    sample::{Sample, ShareStarts, ShareSummary},
 };
 use crate::Host;
-use klamm_advice::{CoordinatorFacts, ExitFacts, Group, GroupSize, Member, Progress, TopicFacts};
+use klamm_advice::{
+    CoordinatorFacts, ExitFacts, Group, GroupSize, Member, Progress, ShareProgress, TopicFacts,
+};
 use klamm_evidence::{ExitCause, MemberExit};
 use klamm_group::{Exit, Exits, GroupSnapshot, TopicOffsets};
 use klamm_metadata::{Image, Resource};
 use klamm_settings::TopicSettings;
-use klamm_types::{Mono, Now, PartitionIndex, Str, TopicId, TopicIdPartition, Wall};
+use klamm_share::{Cause, Discards};
+use klamm_types::{Mono, Now, Offset, PartitionIndex, Str, TopicId, TopicIdPartition, Wall};
 use std::{collections::BTreeMap, time::Duration};
 
 /// Clients choose their ids, and each history keeps two.
@@ -99,6 +102,8 @@ pub(super) struct GroupSample {
     pub max_lag: Option<Duration>,
     /// Only topics and partitions that exist.
     topics: BTreeMap<Str, (TopicId, BTreeMap<i32, Position>)>,
+    /// Only partitions in which a share group has discarded records.
+    pub discards: BTreeMap<TopicIdPartition, Discards>,
 }
 
 impl GroupSample {
@@ -109,9 +114,9 @@ impl GroupSample {
         let mut groups: BTreeMap<_, _> = groups.collect();
 
         let commits = sample.commits.into_iter().map(|one| (one, Some(Vec::new())));
-        for (offsets, finished) in commits.chain(shares) {
+        for (offsets, summaries) in commits.chain(shares) {
             if let Some(group) = groups.get_mut(&offsets.group) {
-                group.add_offsets(image, &offsets, finished);
+                group.add_offsets(image, &offsets, summaries);
             }
         }
 
@@ -137,7 +142,7 @@ impl GroupSample {
         let topics = snapshot.turnover.topics.iter().chain(snapshot.commit_times.keys());
         let topics: Vec<Str> = topics.filter(|_| snapshot.kind != "share").cloned().collect();
 
-        let mut sample = Self { snapshot, max_lag: None, topics: BTreeMap::new() };
+        let mut sample = Self { snapshot, max_lag: None, topics: BTreeMap::new(), discards: BTreeMap::new() };
         for topic in topics {
             sample.set_all(image, &topic, Position::Uncommitted);
         }
@@ -151,12 +156,20 @@ impl GroupSample {
         self.snapshot.turnover.since = Mono(u64::MAX); // another incarnation
     }
 
-    fn add_offsets(&mut self, image: &Image, starts: &TopicOffsets, finished: Option<Vec<i64>>) {
-        let Some(finished) = finished else { return self.set_all(image, &starts.topic, Position::Unknown) };
+    fn add_offsets(&mut self, image: &Image, starts: &TopicOffsets, summaries: Option<Vec<ShareSummary>>) {
+        let Some(summaries) = summaries else { return self.set_all(image, &starts.topic, Position::Unknown) };
 
-        let finished = finished.into_iter().chain(std::iter::repeat(0));
-        for ((index, offset), finished) in starts.offsets.iter().zip(finished) {
+        let summaries = summaries.into_iter().chain(std::iter::repeat(ShareSummary::default()));
+        for ((index, offset), ShareSummary { finished, discards }) in starts.offsets.iter().zip(summaries) {
             self.set(image, &starts.topic, *index, Position::At { offset: offset.0, finished });
+            if !discards.is_empty()
+                && let Some(topic) = image.topic(&starts.topic)
+            {
+                self.discards.insert(
+                    TopicIdPartition { topic: topic.id, partition: PartitionIndex(*index) },
+                    discards,
+                );
+            }
         }
     }
 
@@ -229,6 +242,15 @@ impl GroupSample {
         }
     }
 
+    /// The leader forgets deleted records only with the next fetch of the group.
+    fn share_progress(&self, id: TopicIdPartition, finished: i64, log_start: i64) -> ShareProgress {
+        let mut discards = self.discards.get(&id).cloned().unwrap_or_default();
+        discards.retain(Offset(log_start)..Offset(i64::MAX));
+
+        let [exhausted, rejected] = [Cause::Exhausted, Cause::Rejected].map(|cause| discards.records(cause));
+        ShareProgress { finished, exhausted, rejected }
+    }
+
     pub fn to_group(&self, logs: &Logs) -> Group {
         let member = |assigned: &Vec<(Str, i32)>| Member {
             partitions: assigned.iter().map(|(topic, index)| (topic.as_str().to_owned(), *index)).collect(),
@@ -256,6 +278,7 @@ impl GroupSample {
                         held: log.end - log.readable_end(offset),
                         age,
                         timestamp_delay,
+                        share: self.share_progress(id, finished, log.start),
                     };
                     group.progress.insert(name, progress);
                 }

@@ -3,15 +3,22 @@
 use crate::Host;
 use futures::future::join_all;
 use klamm_group::{GroupCoordinator, GroupSnapshot, SharedTopic, TopicOffsets};
-use klamm_share::Operation;
+use klamm_share::{Discards, Operation};
 use klamm_types::{Mono, Offset, PartitionIndex, Str, TopicId, TopicIdPartition};
 use std::sync::Arc;
 
 const GROUP_ID_BYTES_MAX: usize = 255;
 
-/// The start offsets of a share group in a topic, each with the number of finished records after it. It has neither if
-/// a share coordinator does not answer in time.
-pub(super) type ShareStarts = (TopicOffsets, Option<Vec<i64>>);
+/// The start offsets of a share group in a topic, each with the rest of its state. It has neither if a share
+/// coordinator does not answer in time.
+pub(super) type ShareStarts = (TopicOffsets, Option<Vec<ShareSummary>>);
+
+#[derive(Clone, Default)]
+pub(super) struct ShareSummary {
+    /// The number of finished records after the start offset.
+    pub finished: i64,
+    pub discards: Discards,
+}
 
 pub type ReadSample = fn(&GroupCoordinator) -> Sample;
 
@@ -82,14 +89,15 @@ async fn start_offsets(host: &Arc<dyn Host>, topic: SharedTopic, deadline: Mono)
         Arc::clone(host).ask_share_states(group.clone(), items, deadline).await.into_iter().collect();
     let is_known = states.is_ok();
     let mut offsets = Vec::new();
-    let mut finished = Vec::new();
+    let mut summaries = Vec::new();
     for ((_, index), state) in partitions.into_iter().zip(states.unwrap_or_default()) {
         if state.progress.start != Offset::NONE {
             offsets.push((index, state.progress.start));
-            finished.push(i64::from(state.progress.finished.max(0)));
+            let finished = i64::from(state.progress.finished.max(0));
+            summaries.push(ShareSummary { finished, discards: state.progress.discards });
         }
     }
-    (TopicOffsets { group, topic, has_members, offsets }, is_known.then_some(finished))
+    (TopicOffsets { group, topic, has_members, offsets }, is_known.then_some(summaries))
 }
 
 /// Keeps the first items that fit, and returns the size of the others. `measure` returns an item's group id and size.

@@ -105,6 +105,8 @@ async fn read_logs(broker: &dyn Host, samples: &[GroupSample]) -> Logs {
         let committed = position.committed();
         lowest.entry(id).and_modify(|lowest| *lowest = committed.min(*lowest)).or_insert(committed);
     }
+    // Discarded records may be anywhere in the log.
+    lowest.extend(samples.iter().flat_map(|one| one.discards.keys()).map(|id| (*id, None)));
 
     let ids: Vec<TopicIdPartition> = lowest.keys().copied().collect();
     let ends = ask_leaders(broker, &ids, LATEST).await;

@@ -8,6 +8,7 @@ use super::{
         backup_holds, call_registry, evidence, group_history, history, lineage, migration, record_traces,
         topic_restores,
     },
+    share::discards,
     topics::restore_topic,
 };
 use crate::{background::compacted_ends, demotion::questions, standby, undelete::report};
@@ -95,6 +96,8 @@ pub(super) async fn describe_configs(
         Timeline(period) if has_history => Ok(Box::pin(history::timeline(call, period.0)).await),
         ReportAudit(report) => audit::accept_report(call, report.0),
         Migration(_) => Ok(migration::describe(call)),
+        ListDiscards(request) => Box::pin(discards::list(call, request)).await.map_err(Failure::from),
+        ChangeDiscards(request) => Box::pin(discards::change(call, request)).await.map_err(Failure::from),
         Lineages(topics) => Ok(lineage::describe(call, topics.0)),
         DescribeOrigin(_) => Ok(lineage::describe_origin(call)),
         ListRestores(_) => Ok(topic_restores::collect(call)),

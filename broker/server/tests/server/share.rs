@@ -15,7 +15,7 @@ use klamm_protocol::{
     share_fetch_request::{AcknowledgementBatch, FetchPartition, FetchTopic},
 };
 use klamm_records::{BatchBuilder, Compression};
-use klamm_sdk::NewTopic;
+use klamm_sdk::{DiscardAction, DiscardCause, NewTopic};
 use klamm_server::Running;
 use klamm_types::{Offset, Uuid};
 use klamm_world::real;
@@ -96,6 +96,21 @@ impl Setup {
             ..Default::default()
         };
         Member { connection: connection.expect("the broker listens"), request }
+    }
+
+    /// The first and the last offset of each discarded range.
+    async fn discards(&self) -> Vec<(i64, i64, DiscardCause)> {
+        let (client, group) = (self.client(), "g".into());
+        let ranges = client.discards(&group, Some(("t".into(), 0))).await.expect("the broker responds");
+        ranges.iter().map(|one| (one.first, one.last, one.cause)).collect()
+    }
+
+    async fn change_discards(&self, action: DiscardAction) -> i64 {
+        let (client, group, mut records) = (self.client(), "g".into(), 0);
+        for one in client.discards(&group, None).await.expect("the broker responds") {
+            records += client.change_discards(&group, one, action).await.expect("the broker responds");
+        }
+        records
     }
 
     /// Waits until the metrics have a line that meets the condition.
@@ -218,6 +233,76 @@ async fn a_rejected_record_waits_until_its_dead_letter_topic_consents() {
     setup.ask(&set(2, "dlq.t", "errors.deadletterqueue.group.enable", "true")).await;
     setup.expect_metric(|line| line == "klamm_share_dead_letters_total 1").await;
     setup.expect_metric(|line| line == "klamm_group_lag_messages{group=\"g\",topic=\"t\"} 9").await;
+    assert_eq!(setup.discards().await, []);
+    setup.running.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_released_record_waits_and_returns_to_a_waiting_fetch_after_its_discard() {
+    let setup = Setup::start("share-delay", &[]).await;
+    setup.ask(&set(32, "g", "klamm.share.release.delay.ms", "700")).await;
+    setup.create_topic("barrier", &[]).await;
+    let mut a = setup.member("a").await;
+
+    let began = Instant::now();
+    for deliveries in 1..=5 {
+        assert_eq!(a.fetch(1).await, [(0, 0, deliveries)]);
+        if deliveries == 1 {
+            a.fetch(9).await;
+        }
+        a.acknowledge(&[(0, RELEASE)]).await;
+    }
+    assert!(began.elapsed() >= Duration::from_millis(700));
+    assert_eq!(setup.discards().await, [(0, 0, DiscardCause::Exhausted)]);
+
+    let (records, redelivered) = tokio::join!(a.fetch(10), setup.change_discards(DiscardAction::Redeliver));
+    assert_eq!((records, redelivered, setup.discards().await), (vec![(0, 0, 1)], 1, vec![]));
+    a.acknowledge(&Vec::from_iter((0..10).map(|offset| (offset, ACCEPT)))).await; // it has kept its other locks
+    setup.running.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_waiting_record_keeps_its_share_partition_only_until_its_wait_ends() {
+    let setup = Setup::start("share-retire", &[]).await;
+    let mut a = setup.member("a").await;
+    for _ in 0..2 {
+        a.fetch(1).await;
+        a.acknowledge(&[(0, RELEASE)]).await;
+    }
+
+    drop(a);
+    setup.expect_metric(|line| line == "klamm_share_partitions 0").await;
+    setup.running.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn discarded_records_outlive_a_restart_but_not_their_deletion_or_a_reset_before_them() {
+    let rejected =
+        |offsets: &[i64]| Vec::from_iter(offsets.iter().map(|one| (*one, *one, DiscardCause::Rejected)));
+    let mut setup = Setup::start("share-discards", &[]).await;
+    let mut a = setup.member("a").await;
+    a.fetch(10).await;
+    a.acknowledge(&Vec::from_iter((0..10).map(|offset| (offset, [REJECT, ACCEPT][offset as usize % 2]))))
+        .await;
+
+    setup.running.stop().await;
+    setup.home.wait_until_stopped();
+    setup.running = setup.home.start(real::world()).await;
+    assert_eq!(setup.discards().await, rejected(&[0, 2, 4, 6, 8]));
+
+    let partitions = vec![DeleteRecordsPartition { partition_index: 0, offset: 1 }];
+    let topics = vec![DeleteRecordsTopic { name: "t".into(), partitions }];
+    setup.ask(&DeleteRecordsRequest { topics, timeout_ms: 60_000 }).await;
+    setup.reset(8).await;
+    assert_eq!(setup.discards().await, rejected(&[2, 4, 6]));
+
+    assert_eq!(setup.change_discards(DiscardAction::Redeliver).await, 3);
+    setup.expect_metric(|line| line == "klamm_group_lag_messages{group=\"g\",topic=\"t\"} 5").await;
+    let mut b = setup.member("b").await;
+    assert_eq!(b.fetch(10).await, [(2, 2, 1), (4, 4, 1), (6, 6, 1), (8, 9, 1)]);
+
+    b.acknowledge(&[(4, REJECT)]).await;
+    assert_eq!((setup.change_discards(DiscardAction::Forget).await, setup.discards().await), (1, vec![]));
     setup.running.stop().await;
 }
 

@@ -82,6 +82,11 @@ impl Client {
         self.metadata_of(TOPIC).await
     }
 
+    /// The leader epoch of a partition of [`TOPIC`], as this broker knows it.
+    pub async fn known_leader_epoch(&mut self, partition: i32) -> Option<i32> {
+        leader_of(&self.metadata().await.ok()?, partition).map(|leader| leader.epoch)
+    }
+
     /// Looks up the host of a partition's leader.
     pub async fn leader_host(&mut self, topic: &str, partition: i32) -> Result<String, ClientError> {
         let leader = leader_of(&self.metadata_of(topic).await?, partition);

@@ -243,6 +243,8 @@ const MUTANTS: &[(Mutant, &str, Range<u64>)] = &[
     (mutants::AnswerHeartbeatsWhenDeposed, "deposed", 10..100),
     (mutants::ConfirmUnstoredAcknowledgement, "shares", 0..20),
     (mutants::StoreStartPastLocks, "shares", 0..40),
+    (mutants::RedeliverReleasedAtOnce, "shares", 0..4),
+    (mutants::ForgetDiscardsAtLoad, "shares", 0..10),
     (mutants::ReadOpenTransactions, "transactions", 0..10),
     (mutants::AbortedInOneSegment, "transactions", 0..10),
     (mutants::CommitAbortedOffsets, "transactions", 0..10),

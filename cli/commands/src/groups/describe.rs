@@ -1,6 +1,6 @@
 //! `klamm groups describe`.
 
-use super::{check_complete, explain, find, history::note_trends, note_blocked, seconds};
+use super::{check_complete, discarded, explain, find, history::note_trends, note_blocked, seconds};
 use crate::output::{self, Format};
 use anyhow::bail;
 use klamm_sdk::Cluster;
@@ -28,6 +28,9 @@ pub async fn run(
     match shows_state {
         true => states(cluster, &groups, format).await?,
         false => offsets(cluster, &groups, is_single, format).await?,
+    }
+    if is_single {
+        discarded::note(cluster, &groups[0]).await;
     }
     note_trends(&klamm_observer::group_trends(cluster).await, &groups);
     check_complete(&silent)

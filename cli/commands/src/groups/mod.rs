@@ -1,6 +1,7 @@
 //! `klamm groups`.
 
 mod describe;
+mod discarded;
 mod history;
 mod max_lag;
 mod reset;
@@ -78,6 +79,8 @@ enum Action {
     /// Move the offsets of a group that has no members
     #[command(alias = "reset-offsets")]
     Reset(reset::Arguments),
+    /// List, redeliver or forget the records that a share group has discarded
+    Discarded(discarded::Arguments),
     /// Show or declare how long a record may wait for a group before the health checks report it (klamm.max.lag.ms)
     MaxLag {
         group: String,
@@ -135,6 +138,7 @@ async fn act(cluster: Cluster, arguments: Arguments) -> anyhow::Result<()> {
             history::run(&cluster, &group.into(), rebalances, format).await
         }
         Action::Reset(arguments) => reset::run(&cluster, &arguments, format).await,
+        Action::Discarded(arguments) => discarded::run(&cluster, &arguments, format).await,
         Action::MaxLag { group, limit } => max_lag::run(&cluster, &group, limit, format).await,
         Action::Config { group, changes, all } => {
             changes.run(&cluster, &ConfigResource::Group(group.into()), all, format).await

@@ -102,7 +102,7 @@ async fn check_kind(cluster: &Cluster, group: &Str, wanted: Kind) -> anyhow::Res
     )
 }
 
-async fn select(cluster: &Cluster, text: &str) -> anyhow::Result<Vec<PartitionKey>> {
+pub async fn select(cluster: &Cluster, text: &str) -> anyhow::Result<Vec<PartitionKey>> {
     let (name, indexes) = match text.split_once(':') {
         Some((name, list)) => (name, list.split(',').map(|index| index.trim().parse()).collect()),
         None => (text, Ok(Vec::new())),

@@ -28,7 +28,7 @@ pub use report::{FailingCheck, HealthReport};
 pub use rules::{INTERVAL_MIN, advise, monitor, rule_names, rules};
 pub use state::{
     Activity, Broker, Condition, Connect, Connector, Disk, Group, Member, Partition, PartitionName, Place,
-    Progress, Quorum, Seen, State, Topic, TopicSettings, Transaction, Voter,
+    Progress, Quorum, Seen, ShareProgress, State, Topic, TopicSettings, Transaction, Voter,
 };
 pub use traffic::{BrokerTraffic, Counters, Rate, Rates, Traffic, is_internal};
 pub use trend::{CoordinatorFacts, ExitFacts, GroupHistories, GroupSize, GroupStatus, LAG_MIN, TopicFacts};

@@ -283,6 +283,17 @@ pub struct Progress {
     pub age: Option<Duration>,
     /// How much older than `age` that record is for retention. Only the group's coordinator knows it.
     pub timestamp_delay: Duration,
+    pub share: ShareProgress,
+}
+
+/// Numbers of records of a share group. Only the group's coordinator knows them.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct ShareProgress {
+    /// The finished records after the start offset, which a record that waits for its redelivery holds back.
+    pub finished: i64,
+    /// The discarded records, by their cause.
+    pub exhausted: i64,
+    pub rejected: i64,
 }
 
 #[derive(Clone, Debug)]

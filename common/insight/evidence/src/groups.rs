@@ -42,6 +42,9 @@ pub struct Trend {
     /// Partitions whose committed offset is beyond the log end. `records` is the distance.
     pub beyond_end: Vec<Standstill>,
     pub losses: Vec<RecordLoss>,
+    /// The partitions in which a share group has discarded records.
+    #[serde(skip_serializing_if = "is_default")]
+    pub discards: Vec<DiscardCount>,
     /// The partition in which retention is the closest to unread records, if it is close.
     #[serde(skip_serializing_if = "is_default")]
     pub expiry: Option<Expiry>,
@@ -164,6 +167,16 @@ pub struct RecordLoss {
     pub skipped: i64,
     /// The loss is confirmed and recent, and the group reads the partition or is expected to.
     pub is_acute: bool,
+}
+
+/// Records that a share group has discarded. Some of them may have been deleted since.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct DiscardCount {
+    pub partition: (String, i32),
+    /// They have reached the delivery limit.
+    pub exhausted: i64,
+    pub rejected: i64,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -23,8 +23,8 @@ pub use bucket_repairs::{AffectedPartitions, BucketRepairs};
 pub use client::ClientActivity;
 pub use demotion::{Demotion, DiskCondition, DiskTrouble};
 pub use groups::{
-    ExitCause, Expiry, ExpiryCause, GroupReport, LagSample, MemberExit, MembershipChange, Pace, RecordLoss,
-    Standstill, Trend,
+    DiscardCount, ExitCause, Expiry, ExpiryCause, GroupReport, LagSample, MemberExit, MembershipChange, Pace,
+    RecordLoss, Standstill, Trend,
 };
 pub use idle::IdleTopic;
 pub use probe::{Probe, ProbeAttempts, ProbeResult, ProbeTarget};

@@ -100,6 +100,11 @@ declare! {
     /// the stage of an in-place migration, and the program of each node
     Migration -> MigrationState: Setting(MIGRATION), Cluster(DescribeConfigs);
 
+    /// the records that a [share group](internals/share-groups.md#discarded-records) has discarded
+    ListDiscards -> Vec<DiscardedRecords>: Setting("klamm.discards:*"), GROUPS, Format::json();
+    /// has a partition's leader redeliver or forget discarded records; returns their number
+    ChangeDiscards -> i64: Setting("klamm.discards.change:*"), READER, Format::json();
+
     /// the restores that topics have gone through, for sink connectors
     Lineages -> BTreeMap<Str, TopicLineage>: TopicSetting(Lineage::KEY), TOPICS;
     /// when the cluster was restored, and whether for a drill, for Connect workers
@@ -129,6 +134,7 @@ declare! {
 
 const TOPICS: Permission = PerResource("Describe on each topic");
 const GROUPS: Permission = PerResource("Describe on each group and its topics");
+const READER: Permission = PerResource("Read on the group and on the topic");
 const RESTORE: Permission = PerResource("Alter on the cluster, Read on the topic, Delete on a replaced one");
 
 #[derive(Serialize, Deserialize)]
@@ -228,6 +234,57 @@ pub struct Migration;
 pub struct MigrationState {
     pub stage: Option<Stage>,
     pub programs: BTreeMap<BrokerId, Program>,
+}
+
+#[derive(Serialize, Deserialize)]
+pub struct ListDiscards {
+    pub group: String,
+    /// Asks for each range of one partition. Otherwise each partition has one entry for each cause.
+    pub partition: Option<(String, i32)>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DiscardedRecords {
+    pub topic: String,
+    pub partition: i32,
+    pub cause: DiscardCause,
+    pub first: i64,
+    pub last: i64,
+    /// If they are fewer than the offsets, other records lie between them.
+    pub records: i64,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum DiscardCause {
+    Exhausted,
+    Rejected,
+}
+
+impl DiscardCause {
+    #[must_use]
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Exhausted => "delivery-limit",
+            Self::Rejected => "rejected",
+        }
+    }
+}
+
+#[derive(Serialize, Deserialize)]
+pub struct ChangeDiscards {
+    pub group: String,
+    /// Selects the discarded records of this cause between these offsets.
+    pub selection: DiscardedRecords,
+    pub action: DiscardAction,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum DiscardAction {
+    /// Leaves out the records whose exact offsets are no longer known.
+    Redeliver,
+    /// Also redelivers those, together with all records between them.
+    RedeliverWithAccepted,
+    Forget,
 }
 
 pub struct Lineages(pub Vec<Str>);

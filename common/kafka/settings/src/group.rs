@@ -1,4 +1,4 @@
-//! Settings of groups: all of Kafka 4.4's, and `klamm.max.lag.ms`.
+//! Settings of groups: all of Kafka 4.4's, and Klamm's own.
 
 use super::{
     ConfigDef, Kind,
@@ -57,6 +57,14 @@ pub const GROUP: &[ConfigDef] = &[
         BetweenOr(1000, i64::MAX, -1),
         "Longest time for which a record may wait for the commit of the group, of any type. The health checks \
          report a longer wait, and no shorter one. With -1 they judge the group by its own past.",
+    )
+    .group(&[]),
+    int(
+        "klamm.share.release.delay.ms",
+        "10000",
+        From(0),
+        "Total time that a record of a share group waits between its deliveries, if consumers keep releasing it. The \
+         first release has no delay, and each wait is twice the previous one. With 0 no record waits, as in Kafka.",
     )
     .group(&[]),
     int(

@@ -20,6 +20,8 @@ pub struct GroupSettings {
     pub share: Timing,
     pub streams: Timing,
     pub share_record_lock_duration: Duration,
+    /// `klamm.share.release.delay.ms`
+    pub share_release_delay: Duration,
     pub share_delivery_count_limit: i16,
     pub share_partition_max_record_locks: u32,
     pub share_auto_offset_reset: OffsetReset,
@@ -65,6 +67,7 @@ impl GroupSettings {
             share: timing("share"),
             streams: timing("streams"),
             share_record_lock_duration: time("share.record.lock.duration.ms"),
+            share_release_delay: time("klamm.share.release.delay.ms"),
             share_delivery_count_limit: number("share.delivery.count.limit").try_into().unwrap_or(i16::MAX),
             share_partition_max_record_locks: number("share.partition.max.record.locks"),
             share_auto_offset_reset: reset.unwrap_or_default(),

@@ -523,6 +523,12 @@ impl ToJson for p::share_snapshot_value::ShareSnapshotValue {
         object.add("createTimestamp", &self.create_timestamp);
         object.add("writeTimestamp", &self.write_timestamp);
         object.add("stateBatches", &self.state_batches);
+        if self.generation != Self::default().generation {
+            object.add("generation", &self.generation);
+        }
+        if self.discards != Self::default().discards {
+            object.add("discards", &self.discards);
+        }
         object.end();
     }
 }
@@ -534,6 +540,19 @@ impl ToJson for p::share_snapshot_value::StateBatch {
         object.add("lastOffset", &self.last_offset);
         object.add("deliveryState", &self.delivery_state);
         object.add("deliveryCount", &self.delivery_count);
+        object.end();
+    }
+}
+
+impl ToJson for p::share_snapshot_value::DiscardedRange {
+    fn write(&self, version: i16, out: &mut String) {
+        let mut object = Object::begin(version, out);
+        object.add("firstOffset", &self.first_offset);
+        object.add("lastOffset", &self.last_offset);
+        object.add("isRejected", &self.is_rejected);
+        if self.joined_records != Self::default().joined_records {
+            object.add("joinedRecords", &self.joined_records);
+        }
         object.end();
     }
 }
@@ -558,6 +577,9 @@ impl ToJson for p::share_update_value::ShareUpdateValue {
             object.add("deliveryCompleteCount", &self.delivery_complete_count);
         }
         object.add("stateBatches", &self.state_batches);
+        if self.discards != Self::default().discards {
+            object.add("discards", &self.discards);
+        }
         object.end();
     }
 }
@@ -569,6 +591,19 @@ impl ToJson for p::share_update_value::StateBatch {
         object.add("lastOffset", &self.last_offset);
         object.add("deliveryState", &self.delivery_state);
         object.add("deliveryCount", &self.delivery_count);
+        object.end();
+    }
+}
+
+impl ToJson for p::share_update_value::DiscardedRange {
+    fn write(&self, version: i16, out: &mut String) {
+        let mut object = Object::begin(version, out);
+        object.add("firstOffset", &self.first_offset);
+        object.add("lastOffset", &self.last_offset);
+        object.add("isRejected", &self.is_rejected);
+        if self.joined_records != Self::default().joined_records {
+            object.add("joinedRecords", &self.joined_records);
+        }
         object.end();
     }
 }

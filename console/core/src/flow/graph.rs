@@ -13,7 +13,7 @@ use std::{
 };
 
 /// Rules of the doctor about groups, with their marks.
-const GROUP_MARKS: [(&str, &str); 10] = [
+const GROUP_MARKS: [(&str, &str); 11] = [
     ("expiring-records", "Records expire"),
     ("lag-limit", "Over its limit"),
     ("blocked-group", "Behind a transaction"),
@@ -23,6 +23,7 @@ const GROUP_MARKS: [(&str, &str); 10] = [
     ("stalled-group", "Does not commit"),
     ("growing-lag", "Falls behind"),
     ("lost-records", "Lost records"),
+    ("discarded-records", "Discarded records"),
     ("offset-beyond-end", "Beyond the log end"),
 ];
 

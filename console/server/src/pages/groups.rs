@@ -1,6 +1,7 @@
 //! Groups of all kinds, with their members and their lag.
 
 use super::{
+    discards,
     flow::cells,
     group_history, max_lag,
     overview::look::{self, Look},
@@ -227,9 +228,10 @@ pub async fn lag_of(visit: &Visit) -> Answer<Waiting> {
 }
 
 pub async fn page(visit: Visit) -> Answer {
-    let (group, lag, history, rights) = tokio::join!(
+    let (group, lag, discarded, history, rights) = tokio::join!(
         visit.cluster().describe_group(&visit.name),
         soon(lag_of(&visit)),
+        soon(visit.cluster().discards(&visit.name, None)),
         klamm_observer::group_history(visit.cluster(), &visit.name),
         rights::on_group(&visit, &visit.name)
     );
@@ -260,6 +262,7 @@ pub async fn page(visit: Visit) -> Answer {
             (group_history::expired(trend))
         }
         @if let Some(history) = &history { (group_history::charts(&visit, history)) }
+        (discards::section(&visit, rights, &discarded))
         h2 { "Members" }
         (members(&group.members))
         h2 { "Partitions" }

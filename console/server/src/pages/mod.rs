@@ -3,6 +3,7 @@
 pub mod acls;
 pub mod connectors;
 pub mod deleted_topics;
+pub mod discards;
 pub mod empty;
 pub mod flow;
 mod group_history;

@@ -27,7 +27,8 @@ impl Default for ShareState {
 /// The part of a request that concerns one share partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Operation {
-    /// Replaces the state. With the start offset `NONE` the leader applies `share.auto.offset.reset`.
+    /// Replaces the state, except for the discarded records before the start offset. With the start offset `NONE` the
+    /// leader applies `share.auto.offset.reset`.
     Initialize {
         state_epoch: i32,
         start: Offset,
@@ -42,7 +43,7 @@ pub enum Operation {
         change: Progress,
     },
     Delete,
-    /// Returns the state without its batches. It may be old.
+    /// Returns the state without its batches, and with one joined range of discards for each cause. It may be old.
     Summarize,
 }
 
@@ -77,7 +78,7 @@ impl Operation {
                 if ![ANY_STATE_EPOCH, stored.state.state_epoch].contains(state_epoch) {
                     return Err(fenced_state());
                 }
-                Ok(Some(stored.record(stored.state.leader_epoch, stored.forward(change), updates_max)))
+                stored.write(change, updates_max).map(Some)
             }
             Self::Delete => Ok(Some(Record::Tombstone)),
             Self::Summarize => Ok(None),
@@ -87,7 +88,12 @@ impl Operation {
     pub(super) fn answer(&self, stored: Option<&Stored>) -> ShareState {
         match (self, stored) {
             (Self::Read { .. }, Some(stored)) => stored.state.clone(),
-            (Self::Summarize, Some(stored)) => ShareState { progress: stored.no_change(), ..stored.state },
+            (Self::Summarize, Some(stored)) => {
+                let Progress { discards, generation, .. } = &stored.state.progress;
+                let progress =
+                    Progress { discards: discards.summary(), generation: *generation, ..stored.no_change() };
+                ShareState { progress, ..stored.state }
+            }
             _ => ShareState::default(),
         }
     }
@@ -109,6 +115,8 @@ fn initialize(
         return Ok(Some(stored.record(stored.state.leader_epoch, stored.no_change(), updates_max)));
     }
     state.leader_epoch = stored.state.leader_epoch;
+    state.progress.discards = stored.state.progress.discards.clone();
+    state.progress.discards.retain(Offset(0)..start.max(Offset(0)));
     Ok(Some(Record::Snapshot { snapshot_epoch: stored.snapshot_epoch.wrapping_add(1), state }))
 }
 
@@ -128,7 +136,21 @@ impl Stored {
     }
 
     fn no_change(&self) -> Progress {
-        Progress { batches: Vec::new(), ..self.state.progress }
+        Progress { finished: self.state.progress.finished, ..Progress::at(self.state.progress.start) }
+    }
+
+    /// A late change of an earlier generation would finish or discard records again that are being redelivered. It is
+    /// refused and not ignored, so that a leader which still waits for it loads the state.
+    fn write(&self, change: &Progress, updates_max: u32) -> Result<Record, Refused> {
+        let generation = self.state.progress.generation;
+        if (0..generation).contains(&change.generation) {
+            return Err(fenced_state());
+        }
+        if change.is_whole && change.generation > generation {
+            let state = ShareState { progress: Progress { is_whole: false, ..change.clone() }, ..self.state };
+            return Ok(Record::Snapshot { snapshot_epoch: self.snapshot_epoch.wrapping_add(1), state });
+        }
+        Ok(self.record(self.state.leader_epoch, self.forward(change), updates_max))
     }
 
     /// A write that timed out may arrive after its successor. Its start offset must not apply: the batches before the
@@ -136,7 +158,12 @@ impl Stored {
     fn forward(&self, change: &Progress) -> Progress {
         let current = &self.state.progress;
         let newer = if change.start < current.start { current } else { change };
-        Progress { batches: flatten(change.batches.iter(), newer.start), ..*newer }
+        Progress {
+            finished: newer.finished,
+            batches: flatten(change.batches.iter(), newer.start),
+            discards: change.discards.clone(),
+            ..Progress::at(newer.start)
+        }
     }
 
     fn record(&self, leader_epoch: LeaderEpoch, change: Progress, updates_max: u32) -> Record {

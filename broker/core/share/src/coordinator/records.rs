@@ -1,8 +1,8 @@
 //! The records of `__share_group_state`, in Kafka's format. A snapshot has the whole state of a share partition, and
-//! an update a change of it.
+//! an update a change of it. The discarded records and the generation are tagged fields, which Kafka skips.
 
 use super::ShareState;
-use crate::{Progress, ShareKey};
+use crate::{Discard, Progress, ShareKey};
 use klamm_coordinator::LogRecord;
 use klamm_protocol::{
     Coordinator, DecodeError, EncodeError, ShareSnapshotKey, ShareSnapshotValue, ShareUpdateKey,
@@ -37,6 +37,8 @@ impl Record {
                     create_timestamp: now.0,
                     write_timestamp: now.0,
                     state_batches: state.progress.batches.iter().map(Into::into).collect(),
+                    generation: state.progress.generation,
+                    discards: state.progress.discards.iter().map(Into::into).collect(),
                 };
                 Some(encode_value(&snapshot, 0)?)
             }
@@ -47,6 +49,7 @@ impl Record {
                     start_offset: change.start.0,
                     delivery_complete_count: change.finished,
                     state_batches: change.batches.iter().map(Into::into).collect(),
+                    discards: change.discards.iter().map(Into::into).collect(),
                 };
                 Some(encode_value(&update, 0)?)
             }
@@ -63,9 +66,10 @@ impl Record {
                 snapshot_epoch: value.snapshot_epoch,
                 leader_epoch: LeaderEpoch(value.leader_epoch),
                 change: Progress {
-                    start: Offset(value.start_offset),
                     finished: value.delivery_complete_count,
                     batches: value.state_batches.iter().map(Into::into).collect(),
+                    discards: value.discards.iter().map(Discard::from).collect(),
+                    ..Progress::at(Offset(value.start_offset))
                 },
             };
             return Ok((share_key(&key.group_id, key.topic_id, key.partition), update));
@@ -81,6 +85,9 @@ impl Record {
                 start: Offset(value.start_offset),
                 finished: value.delivery_complete_count,
                 batches: value.state_batches.iter().map(Into::into).collect(),
+                discards: value.discards.iter().map(Discard::from).collect(),
+                generation: value.generation,
+                is_whole: false,
             },
         };
         Ok((key, Self::Snapshot { snapshot_epoch: value.snapshot_epoch, state }))

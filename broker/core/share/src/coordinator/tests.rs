@@ -1,5 +1,5 @@
 use super::*;
-use crate::{DeliveryState, Progress, StateBatch, mutants};
+use crate::{Cause, DeliveryState, Discard, Progress, StateBatch, mutants};
 use klamm_coordinator::{LogRecord, SendId};
 use klamm_types::{Mutant, PartitionIndex, Uuid};
 use proptest::{prelude::*, test_runner::RngSeed};
@@ -51,7 +51,7 @@ fn read(leader_epoch: i32) -> Operation {
 fn write(state_epoch: i32, leader_epoch: i32, start: i64, offset: i64) -> Operation {
     let (first, last) = (Offset(offset), Offset(offset));
     let batches = vec![StateBatch { first, last, state: DeliveryState::ACKNOWLEDGED, deliveries: 1 }];
-    let change = Progress { start: Offset(start), finished: 1, batches };
+    let change = Progress { finished: 1, batches, ..Progress::at(Offset(start)) };
     Operation::Write { state_epoch, leader_epoch: LeaderEpoch(leader_epoch), change }
 }
 
@@ -135,6 +135,42 @@ fn epochs_fence_old_leaders_and_old_states() {
         (write(4, 5, 20, 22), Err(ErrorCode::InvalidRequest)),
     ] {
         assert_eq!(harness.ask(operation.clone()), expected, "{operation:?}");
+    }
+}
+
+#[test]
+fn discarded_records_change_only_with_their_generation_or_a_reset() {
+    let discard = |generation, is_whole, start, offset| {
+        let one =
+            Discard { offsets: Offset(offset)..Offset(offset + 1), cause: Cause::Exhausted, joined: None };
+        let discards = [one].into_iter().collect();
+        let change = Progress { discards, generation, is_whole, ..Progress::at(Offset(start)) };
+        Operation::Write { state_epoch: 1, leader_epoch: LeaderEpoch(0), change }
+    };
+
+    let mut harness = Harness::new();
+    for (operation, error, expected) in [
+        (initialize(1, 0), None, (0, vec![])),
+        (discard(0, false, 10, 2), None, (10, vec![2])),
+        (discard(0, false, 20, 12), None, (20, vec![2, 12])),
+        (discard(1, true, 2, 12), None, (2, vec![12])), // a redelivery
+        (discard(0, false, 20, 2), Some(ErrorCode::FencedStateEpoch), (2, vec![12])), // late
+        (discard(1, false, 30, 22), None, (30, vec![12, 22])),
+        (discard(1, true, 2, 12), None, (30, vec![12, 22])), // repeated
+        (discard(-1, false, 40, 32), None, (40, vec![12, 22, 32])), // a leader that has no generations
+        (initialize(2, 22), None, (22, vec![12])),
+        (initialize(3, -1), None, (-1, vec![])),
+    ] {
+        assert_eq!(harness.ask(operation.clone()).err(), error, "{operation:?}");
+
+        let loaded = load(&harness.log, harness.now);
+        assert_eq!(states(&loaded), states(&harness.machine));
+        let Progress { start, discards, .. } = &states(&loaded)[0].1.progress;
+        assert_eq!(
+            (start.0, discards.iter().map(|one| one.offsets.start.0).collect()),
+            expected,
+            "{operation:?}"
+        );
     }
 }
 

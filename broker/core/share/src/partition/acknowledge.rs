@@ -1,9 +1,8 @@
-//! The ends of a lock: an acknowledgement, the end of a session, and the lock's timeout.
+//! The ends of a lock: an acknowledgement, the end of a session, and the lock's timeout. Only a release by an
+//! acknowledgement makes a record wait: the others say nothing about the record, or have taken their time already.
 
-use super::{
-    Revision, Rules, SharePartition,
-    window::{Delivery, State},
-};
+use super::{Revision, Rules, SharePartition, window::State};
+use crate::{Cause, mutants};
 use klamm_protocol::{ErrorCode, Refused};
 use klamm_types::{Mono, Offset, Str};
 use std::ops::Range;
@@ -91,10 +90,11 @@ impl SharePartition {
                 }
                 Verdict::Reject => {
                     self.counts.rejected += records;
-                    given_up(rules, true)
+                    self.give_up(rules, offsets.clone(), Cause::Rejected);
+                    continue;
                 }
                 Verdict::Release => {
-                    self.counts.released += self.unlock(rules, offsets.clone(), |_, _| true);
+                    self.counts.released += self.unlock(rules, offsets.clone(), Some(now), |_, _| true);
                     continue;
                 }
                 Verdict::Renew => {
@@ -147,47 +147,57 @@ impl SharePartition {
 
     /// Ends all locks of a member.
     pub fn release(&mut self, rules: &Rules, member: &Str) {
-        let records = self.unlock(rules, self.window.start..self.window.end(), |owner, _| owner == member);
+        let records =
+            self.unlock(rules, self.window.start..self.window.end(), None, |owner, _| owner == member);
         self.counts.released += records;
         self.finish_change(records > 0);
     }
 
-    /// Ends the locks whose time is over.
+    /// Ends the locks and the waits whose time is over.
     pub fn expire(&mut self, now: Mono, rules: &Rules) {
-        let records = self.unlock(rules, self.window.start..self.window.end(), |_, until| until <= now);
+        let records = self.unlock(rules, self.window.start..self.window.end(), None, |_, until| until <= now);
         self.counts.expired += records;
+
+        for delivery in self.window.spans.iter_mut().map(|span| &mut span.delivery) {
+            if matches!(delivery.state, State::Waiting { .. }) && delivery.deadline(rules) <= Some(now) {
+                delivery.state = State::Available;
+            }
+        }
         self.finish_change(records > 0);
     }
 
-    /// Ends the selected locks in a range. Returns the number of their records.
-    fn unlock(&mut self, rules: &Rules, offsets: Range<Offset>, selects: impl Fn(&Str, Mono) -> bool) -> u64 {
-        let is_selected = |delivery: &Delivery| match &delivery.state {
-            State::Acquired { member, until } => selects(member, *until),
-            _ => false,
-        };
-        let is_exhausted = |delivery: &Delivery| delivery.count >= rules.deliveries_max;
-        let mut unlocked = 0;
+    /// Ends the selected locks in a range. Returns the number of their records. They wait from `released_at` on.
+    fn unlock(
+        &mut self,
+        rules: &Rules,
+        offsets: Range<Offset>,
+        released_at: Option<Mono>,
+        selects: impl Fn(&Str, Mono) -> bool,
+    ) -> u64 {
         let spans =
             self.window.after(offsets.start).iter().take_while(|span| span.offsets.start < offsets.end);
-        for span in spans.filter(|span| is_selected(&span.delivery)) {
-            let records =
-                span.offsets.end.min(offsets.end).0.abs_diff(span.offsets.start.max(offsets.start).0);
-            unlocked += records;
-            self.counts.exhausted += if is_exhausted(&span.delivery) { records } else { 0 };
-        }
-        self.window.change(offsets, |delivery| {
-            if is_selected(delivery) {
-                delivery.settle(if is_exhausted(delivery) {
-                    given_up(rules, false)
-                } else {
-                    State::Available
-                });
-            }
+        let selected = spans.filter(|span| match &span.delivery.state {
+            State::Acquired { member, until } => selects(member, *until),
+            _ => false,
         });
+        let locks: Vec<_> = selected.map(|span| (span.offsets.clone(), span.delivery.count)).collect();
+
+        let mut unlocked = 0;
+        for (locked, deliveries) in locks {
+            let locked = locked.start.max(offsets.start)..locked.end.min(offsets.end);
+            let records = locked.end.0.abs_diff(locked.start.0);
+            unlocked += records;
+            if deliveries >= rules.deliveries_max {
+                self.counts.exhausted += records;
+                self.give_up(rules, locked, Cause::Exhausted);
+                continue;
+            }
+
+            let waits = !rules.wait(deliveries).is_zero() && !mutants::RedeliverReleasedAtOnce.active();
+            let state =
+                released_at.filter(|_| waits).map_or(State::Available, |since| State::Waiting { since });
+            self.window.change(locked, |delivery| delivery.settle(state.clone()));
+        }
         unlocked
     }
-}
-
-fn given_up(rules: &Rules, is_rejected: bool) -> State {
-    if rules.has_dead_letter_topic { State::Archiving { is_rejected } } else { State::Archived }
 }

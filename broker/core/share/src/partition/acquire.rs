@@ -52,12 +52,16 @@ impl SharePartition {
         (next < self.acquirable_end(rules)).then_some(next)
     }
 
-    /// Records of the window can always be acquired again, also after the limit was lowered.
+    /// The limit applies to first deliveries. Other records can be acquired again, also after it was lowered.
     fn acquirable_end(&self, rules: &Rules) -> Offset {
-        match self.stored_start {
-            Offset::NONE => Offset::NONE,
-            start => Offset(start.0.saturating_add(rules.locks_max.into())).max(self.window.end()),
+        if self.stored_start == Offset::NONE {
+            return Offset::NONE;
         }
+
+        let limit = Offset(self.stored_base.0.saturating_add(rules.locks_max.into()));
+        let is_new = |span: &&Span| span.delivery.state == State::Available && span.delivery.count == 0;
+        let first_new = self.window.after(limit).iter().find(is_new).map(|span| span.offsets.start);
+        first_new.unwrap_or(self.window.end()).max(limit)
     }
 
     /// The first available records from an offset on.
@@ -95,6 +99,9 @@ impl SharePartition {
             let last = if demand.is_strict { offsets.end.min(end) } else { offsets.end };
             self.select(&mut selection, rules, first..last);
             next = next.max(offsets.end);
+
+            // The group may be far ahead of a retried record. The next fetch begins there, and reads nothing between.
+            selection.is_complete |= self.available(next).offsets.start.0 - next.0 > rules.locks_max.into();
         }
         let lock = State::Acquired { member: demand.member.clone(), until: now.plus(rules.lock_duration) };
         for Acquired { offsets, deliveries } in &selection.acquired {

@@ -7,19 +7,21 @@
 //! 4. An acknowledgement is confirmed when its revision is stored.
 //!
 //! Nothing is rolled back after a failed write: the member has processed the records, whether or not it learns that
-//! this is stored. The limit of locks counts from the stored start offset. So delivery stops while writes fail, and a
-//! new leader repeats no more records than that limit allows.
+//! this is stored. The limit of locks counts from what is stored. So delivery stops while writes fail, and a new leader
+//! repeats no more records than that limit allows.
 
 mod acknowledge;
 mod acquire;
+mod discard;
 #[cfg(test)]
 mod tests;
 mod window;
 
 pub use acknowledge::Acknowledgement;
 pub use acquire::{Acquired, Demand, LogBatch};
+pub use discard::Remedy;
 
-use crate::{DeliveryState, Progress, mutants, progress::flatten};
+use crate::{Cause, DeliveryState, Discards, Progress, mutants, progress::flatten};
 use klamm_types::{Mono, Offset, invariant};
 use std::{ops::Range, time::Duration};
 use window::{Delivery, Span, State, Window};
@@ -28,10 +30,25 @@ use window::{Delivery, Span, State, Window};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Rules {
     pub lock_duration: Duration,
+    /// The sum of the waits of a record that is released each time.
+    pub release_delay: Duration,
     pub deliveries_max: i16,
     pub locks_max: u32,
     pub may_renew: bool,
     pub has_dead_letter_topic: bool,
+}
+
+impl Rules {
+    /// The wait after the release of this delivery. The first has none, so that a record that a consumer only hands
+    /// back goes to another at once. The last has no successor. Each wait in between is twice the previous one.
+    fn wait(&self, deliveries: i16) -> Duration {
+        if !(2..self.deliveries_max).contains(&deliveries) {
+            return Duration::ZERO;
+        }
+        let doubled = |deliveries: i16| 1_u64 << (deliveries - 2).min(62);
+        let first = self.release_delay.as_nanos() as u64 / (doubled(self.deliveries_max) - 1);
+        Duration::from_nanos(first * doubled(deliveries))
+    }
 }
 
 /// Counts the changes that must be stored.
@@ -51,13 +68,6 @@ pub struct Counts {
     pub exhausted: u64,
 }
 
-/// The reason why records go to the dead-letter topic.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Cause {
-    Rejected,
-    Exhausted,
-}
-
 /// Records that wait for the dead-letter topic.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DeadLetters {
@@ -75,9 +85,25 @@ pub struct SharePartition {
     /// `NONE` until the coordinator has a start offset. Nothing is delivered before: a new leader would apply
     /// `share.auto.offset.reset` again, and with `latest` skip the records that are locked here.
     stored_start: Offset,
-    /// The revision and the start offset of the write in progress.
-    writing: Option<(Revision, Offset)>,
+    /// The offset from which the limit of locks counts.
+    stored_base: Offset,
+    stored_generation: i32,
+    writing: Option<Write>,
+    discards: Discards,
+    /// Those that no write has taken.
+    new_discards: Discards,
+    /// Something was undone, so the next write must replace all that the coordinator has.
+    needs_whole_write: bool,
     counts: Counts,
+}
+
+/// What is stored once the write in progress has ended.
+#[derive(Clone, Copy, Debug)]
+struct Write {
+    revision: Revision,
+    start: Offset,
+    base: Offset,
+    generation: i32,
 }
 
 impl SharePartition {
@@ -89,7 +115,12 @@ impl SharePartition {
             revision: Revision(1),
             stored: Revision(0),
             stored_start: Offset::NONE,
+            stored_base: start,
+            stored_generation: 0,
             writing: None,
+            discards: Discards::default(),
+            new_discards: Discards::default(),
+            needs_whole_write: false,
             counts: Counts::default(),
         }
     }
@@ -99,6 +130,11 @@ impl SharePartition {
     pub fn restore(stored: &Progress, rules: &Rules) -> Self {
         let start = stored.start.max(Offset(0));
         let mut partition = Self { revision: Revision(0), stored_start: start, ..Self::starting_at(start) };
+        partition.stored_generation = stored.generation;
+        if !mutants::ForgetDiscardsAtLoad.active() {
+            partition.discards = stored.discards.clone();
+        }
+
         for batch in flatten(stored.batches.iter(), start) {
             let (end, count) = (Offset(batch.last.0.saturating_add(1)), batch.deliveries.max(0));
             let state = match batch.state {
@@ -114,7 +150,10 @@ impl SharePartition {
             partition.window.change(batch.first..end, |delivery| *delivery = restored.clone());
         }
         partition.window.tidy();
-        partition.finish_change(partition.window.start != start);
+
+        partition.stored_base = partition.window.pass_finished(rules);
+        let has_passed = partition.window.spans.iter().any(|span| span.delivery.is_unwritten);
+        partition.finish_change(has_passed || partition.window.start != start);
         partition
     }
 
@@ -124,26 +163,23 @@ impl SharePartition {
         self.window.start
     }
 
-    /// The last start offset that the coordinator has confirmed.
+    /// The last generation and start offset that the coordinator has confirmed.
     #[must_use]
-    pub fn stored_start(&self) -> Offset {
-        self.stored_start
+    pub fn stored_start(&self) -> (i32, Offset) {
+        (self.stored_generation, self.stored_start)
     }
 
-    /// The time at which the first lock ends.
+    /// The time at which the first lock or wait ends.
     #[must_use]
-    pub fn deadline(&self) -> Option<Mono> {
-        let until = |span: &Span| match span.delivery.state {
-            State::Acquired { until, .. } => Some(until),
-            _ => None,
-        };
-        self.window.spans.iter().filter_map(until).min()
+    pub fn deadline(&self, rules: &Rules) -> Option<Mono> {
+        self.window.spans.iter().filter_map(|span| span.delivery.deadline(rules)).min()
     }
 
-    /// Returns true if there are no locks, and the coordinator has everything.
+    /// Returns true if no record is locked or waits, and the coordinator has everything.
     #[must_use]
     pub fn is_idle(&self) -> bool {
-        self.stored == self.revision && self.deadline().is_none() && self.dead_letters().is_none()
+        let is_at_rest = |span: &Span| span.delivery.is_finished() || span.delivery.state == State::Available;
+        self.stored == self.revision && self.window.spans.iter().all(is_at_rest)
     }
 
     /// Returns the counts since the previous call.
@@ -163,14 +199,23 @@ impl SharePartition {
     }
 
     /// Takes the changes that are not stored. `None` if there are none, or while a write is in progress.
-    pub fn begin_write(&mut self) -> Option<Progress> {
+    pub fn begin_write(&mut self, rules: &Rules) -> Option<Progress> {
         if self.writing.is_some() || self.stored == self.revision {
             return None;
         }
+        let base = self.window.pass_finished(rules);
+        let is_whole = std::mem::take(&mut self.needs_whole_write) | self.discards.bound();
+        let generation = self.stored_generation.saturating_add(is_whole.into());
+        let new_discards = std::mem::take(&mut self.new_discards);
+        let discards = if is_whole { self.discards.clone() } else { new_discards };
+
         let spans = &mut self.window.spans;
         let finished: i64 = spans.iter().filter(|span| span.delivery.is_finished()).map(Span::records).sum();
-        let batches = spans.iter().filter(|span| span.delivery.is_unwritten).map(Span::stored).collect();
+        let finished = i32::try_from(finished).unwrap_or(i32::MAX);
+        let batches =
+            spans.iter().filter(|span| is_whole || span.delivery.is_unwritten).map(Span::stored).collect();
         spans.iter_mut().for_each(|span| span.delivery.is_unwritten = false);
+
         let start = match spans.first() {
             Some(Span { offsets, delivery: Delivery { state: State::Acquired { .. }, .. } })
                 if mutants::StoreStartPastLocks.active() =>
@@ -179,15 +224,18 @@ impl SharePartition {
             }
             _ => self.window.start,
         };
-        self.writing = Some((self.revision, self.window.start));
+        self.writing = Some(Write { revision: self.revision, start: self.window.start, base, generation });
         self.finish_change(false);
-        Some(Progress { start, finished: i32::try_from(finished).unwrap_or(i32::MAX), batches })
+        Some(Progress { start, finished, batches, discards, generation, is_whole })
     }
 
     /// The coordinator has stored the result of [`Self::begin_write`].
     pub fn finish_write(&mut self) {
-        if let Some((revision, start)) = self.writing.take() {
-            (self.stored, self.stored_start) = (revision, start);
+        if let Some(write) = self.writing.take() {
+            self.stored = write.revision;
+            self.stored_start = write.start;
+            self.stored_base = write.base;
+            self.stored_generation = write.generation;
         }
     }
 
@@ -226,9 +274,17 @@ impl SharePartition {
             spans.iter().zip(ends).all(|(span, end)| span.offsets.start == end && span.records() > 0);
         invariant("window_has_no_holes", is_whole);
         invariant("start_is_not_finished", spans.first().is_none_or(|span| !span.delivery.is_finished()));
-        let (written, written_start) = self.writing.unwrap_or((self.stored, self.stored_start));
-        let is_written = written_start == *start && spans.iter().all(|span| !span.delivery.is_unwritten);
+
+        let (written, written_start) =
+            self.writing.map_or((self.stored, self.stored_start), |write| (write.revision, write.start));
+        let is_written = written_start == *start
+            && spans.iter().all(|span| !span.delivery.is_unwritten)
+            && self.new_discards.is_empty()
+            && !self.needs_whole_write;
         invariant("changes_have_a_revision", is_written || written < self.revision);
-        invariant("locks_wait_for_a_start", self.stored_start != Offset::NONE || self.deadline().is_none());
+        invariant("only_whole_writes_go_back", written_start <= *start || self.needs_whole_write);
+
+        let has_locks = spans.iter().any(|span| matches!(span.delivery.state, State::Acquired { .. }));
+        invariant("locks_wait_for_a_start", self.stored_start != Offset::NONE || !has_locks);
     }
 }

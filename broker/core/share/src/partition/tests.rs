@@ -1,16 +1,21 @@
+mod retries;
+
 use super::*;
 use klamm_protocol::ErrorCode;
 use klamm_types::Str;
 use proptest::{prelude::*, test_runner::RngSeed};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 const RULES: Rules = Rules {
     lock_duration: Duration::from_nanos(30),
+    release_delay: Duration::ZERO,
     deliveries_max: 5,
     locks_max: 40,
     may_renew: true,
     has_dead_letter_topic: false,
 };
+/// The waits are 10, 20 and 40.
+const DELAYING: Rules = Rules { release_delay: Duration::from_nanos(70), ..RULES };
 const ACCEPT: i8 = 1;
 const RELEASE: i8 = 2;
 const REJECT: i8 = 3;
@@ -66,10 +71,13 @@ impl Leader {
     fn step_write(&mut self) {
         match self.write.take() {
             Some(change) => {
-                self.coordinator.merge(&change);
+                match change.is_whole {
+                    true => self.coordinator = Progress { is_whole: false, ..change },
+                    false => self.coordinator.merge(&change),
+                }
                 self.partition.finish_write();
             }
-            None => self.write = self.partition.begin_write(),
+            None => self.write = self.partition.begin_write(&self.rules),
         }
     }
 
@@ -80,6 +88,12 @@ impl Leader {
     fn pass(&mut self, nanos: u64) {
         self.now.0 += nanos;
         self.partition.expire(self.now, &self.rules);
+    }
+
+    /// Applies a remedy to all discarded records.
+    fn resolve(&mut self, remedy: Remedy) -> i64 {
+        let resolve = |cause| self.partition.resolve_discards(remedy, cause, Offset(0)..Offset(i64::MAX));
+        [Cause::Rejected, Cause::Exhausted].map(resolve).iter().sum()
     }
 
     fn fail_over(&mut self) {
@@ -145,7 +159,7 @@ fn a_renewed_lock_lasts_longer() {
     leader.acknowledge("a", 0..4, &[RENEW]).unwrap();
     leader.pass(10);
     assert_eq!(
-        (leader.fetch("b", 1, false), leader.partition.deadline()),
+        (leader.fetch("b", 1, false), leader.partition.deadline(&RULES)),
         (vec![(4..10, 2)], Some(Mono(50)))
     );
     leader.rules.may_renew = false;
@@ -203,6 +217,7 @@ enum Action {
     Pass(u64),
     Write,
     FailOver,
+    Redeliver,
 }
 
 fn any_action() -> impl Strategy<Value = Action> {
@@ -214,6 +229,7 @@ fn any_action() -> impl Strategy<Value = Action> {
         2 => (1..25u64).prop_map(Action::Pass),
         5 => Just(Action::Write),
         1 => Just(Action::FailOver),
+        1 => Just(Action::Redeliver),
     ]
 }
 
@@ -223,10 +239,10 @@ struct Members {
     locks: BTreeMap<i64, (Str, u64)>,
     /// Accepted and rejected records, with the revision for which the confirmation waits.
     settled: BTreeMap<i64, Revision>,
-    /// The highest delivery count of each record.
-    deliveries: BTreeMap<i64, i16>,
-    /// Records that a member has accepted or rejected at some time.
-    processed: Vec<i64>,
+    /// Records that a member has accepted at some time.
+    accepted: Vec<i64>,
+    /// Those of `settled` that were rejected.
+    rejected: BTreeSet<i64>,
 }
 
 impl Members {
@@ -245,8 +261,7 @@ impl Members {
                     if lock.is_some() || self.settled.contains_key(&offset) {
                         return Err(format!("{offset} is delivered again"));
                     }
-                    self.deliveries
-                        .insert(offset, count.max(self.deliveries.get(&offset).copied().unwrap_or(0)));
+                    self.rejected.remove(&offset);
                 }
             }
             Action::Acknowledge { lock, kind } => {
@@ -258,7 +273,8 @@ impl Members {
                     self.locks.insert(offset, (member, leader.now.0 + 30));
                 } else if kind != RELEASE {
                     self.settled.insert(offset, revision);
-                    self.processed.push(offset);
+                    self.accepted.extend((kind == ACCEPT).then_some(offset));
+                    self.rejected.extend((kind == REJECT).then_some(offset));
                 }
             }
             Action::Close(member) => {
@@ -270,6 +286,10 @@ impl Members {
                 self.locks.retain(|_, (_, until)| *until > leader.now.0);
             }
             Action::Write => leader.step_write(),
+            Action::Redeliver => {
+                leader.resolve(Remedy::Redeliver);
+                self.settled.retain(|offset, _| !self.rejected.contains(offset));
+            }
             Action::FailOver => {
                 self.settled.retain(|_, revision| *revision <= leader.partition.stored());
                 self.settled.values_mut().for_each(|revision| *revision = Revision::default());
@@ -287,15 +307,19 @@ fn deliverable(log: &[LogBatch]) -> impl Iterator<Item = i64> {
         .flat_map(|batch| batch.offsets.start.0..batch.offsets.end.0)
 }
 
-/// Plays the actions, and then accepts all that is left. `batches` has a hole, a length and a kind for each batch.
-fn play(batches: &[(i64, i64, bool)], actions: &[Action]) -> Result<(), String> {
+/// Plays the actions, and then accepts all that is left or discarded. `batches` has a hole, a length and a kind for
+/// each batch.
+fn play(rules: Rules, batches: &[(i64, i64, bool)], actions: &[Action]) -> Result<(), String> {
     let mut end = 0;
     let log = batches.iter().map(|(hole, length, is_deliverable)| {
         end += hole + length;
         batch(end - length..end, *is_deliverable)
     });
-    let (mut leader, mut members) = (Leader::new(RULES, log.collect()), Members::default());
-    actions.iter().chain([&Action::FailOver]).try_for_each(|action| members.apply(&mut leader, action))?;
+    let (mut leader, mut members) = (Leader::new(rules, log.collect()), Members::default());
+    actions
+        .iter()
+        .chain([&Action::FailOver, &Action::Redeliver])
+        .try_for_each(|action| members.apply(&mut leader, action))?;
     for _ in 0..end {
         members.apply(&mut leader, &Action::Fetch { member: 0, records_max: 500, is_strict: false })?;
         while !members.locks.is_empty() {
@@ -303,12 +327,11 @@ fn play(batches: &[(i64, i64, bool)], actions: &[Action]) -> Result<(), String> 
         }
         leader.store();
     }
-    let is_lost =
-        |offset: &i64| !members.processed.contains(offset) && members.deliveries.get(offset) != Some(&5);
-    if let Some(offset) = deliverable(&leader.log).find(is_lost) {
+    if let Some(offset) = deliverable(&leader.log).find(|offset| !members.accepted.contains(offset)) {
         return Err(format!("{offset} is lost"));
     }
-    assert!(leader.partition.is_idle() && leader.coordinator == Progress::at(Offset(end)));
+    assert!(leader.partition.is_idle());
+    assert_eq!(Progress { generation: 0, ..leader.coordinator }, Progress::at(Offset(end)));
     Ok(())
 }
 
@@ -319,8 +342,9 @@ proptest! {
     fn no_record_is_lost_or_delivered_after_its_acknowledgement(
         batches in prop::collection::vec((0..2i64, 1..9i64, prop::bool::weighted(0.8)), 1..20),
         actions in prop::collection::vec(any_action(), 0..200),
+        rules in prop::sample::select(vec![RULES, DELAYING, Rules { locks_max: 4, deliveries_max: 3, ..DELAYING }]),
     ) {
-        prop_assert_eq!(play(&batches, &actions), Ok(()));
+        prop_assert_eq!(play(rules, &batches, &actions), Ok(()));
     }
 }
 
@@ -330,5 +354,5 @@ fn a_start_offset_past_locks_loses_records() {
     let fetch = Action::Fetch { member: 0, records_max: 2, is_strict: true };
     let actions = [fetch, Action::Acknowledge { lock: 1, kind: ACCEPT }, Action::Write, Action::Write];
     klamm_types::Mutant::enable(Some(mutants::StoreStartPastLocks));
-    assert_eq!(play(&[(0, 2, true)], &actions), Err("0 is lost".into()));
+    assert_eq!(play(RULES, &[(0, 2, true)], &actions), Err("0 is lost".into()));
 }

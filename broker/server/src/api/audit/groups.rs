@@ -2,9 +2,11 @@
 
 use super::{Audited, Change, Codes, list, topics::name_and_key};
 use crate::api::call::Call;
+use klamm_private::{ChangeDiscards, Declared, DiscardedRecords, PrivateRequest};
 use klamm_protocol::{
-    AlterShareGroupOffsetsRequest, DeleteGroupsRequest, DeleteShareGroupOffsetsRequest, ErrorCode,
-    InitProducerIdRequest, LeaveGroupRequest, OffsetCommitRequest, OffsetDeleteRequest,
+    AlterShareGroupOffsetsRequest, DeleteGroupsRequest, DeleteShareGroupOffsetsRequest,
+    DescribeConfigsRequest, ErrorCode, InitProducerIdRequest, LeaveGroupRequest, OffsetCommitRequest,
+    OffsetDeleteRequest,
 };
 use klamm_types::Mono;
 use std::{
@@ -112,6 +114,25 @@ impl Audited for AlterShareGroupOffsetsRequest {
         codes.whole = response.error_code;
         for topic in &response.responses {
             codes.add(&topic.topic_name, topic.partitions.iter().map(|one| one.error_code));
+        }
+    }
+}
+
+impl Audited for DescribeConfigsRequest {
+    fn changes(&self, _: &Call) -> Vec<Change> {
+        let Some(Ok(ChangeDiscards { group, selection, action })) = ChangeDiscards::from_carrier(self) else {
+            return Vec::new();
+        };
+
+        let DiscardedRecords { topic, partition, cause, first, last, .. } = selection;
+        let detail =
+            format!("{action:?} {topic:.250}-{partition}, offsets {first} to {last}, {}", cause.name());
+        vec![Change { operation: Some(ChangeDiscards::NAME), ..Change::new("Group", &group, detail) }]
+    }
+
+    fn codes(_: &Call, response: &Self::Response, codes: &mut Codes) {
+        if let Some(result) = response.results.first() {
+            codes.set_only(result.error_code);
         }
     }
 }

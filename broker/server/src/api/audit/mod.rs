@@ -45,7 +45,7 @@ routine! {
     ApiVersionsRequest AssignReplicasToDirsRequest BeginQuorumEpochRequest BrokerHeartbeatRequest
     BrokerRegistrationRequest ConsumerGroupDescribeRequest ConsumerGroupHeartbeatRequest ControllerRegistrationRequest
     DeleteShareGroupStateRequest DescribeAclsRequest DescribeClientQuotasRequest DescribeClusterRequest
-    DescribeConfigsRequest DescribeDelegationTokenRequest DescribeGroupsRequest DescribeLogDirsRequest
+    DescribeDelegationTokenRequest DescribeGroupsRequest DescribeLogDirsRequest
     DescribeProducersRequest DescribeQuorumRequest DescribeShareGroupOffsetsRequest DescribeTopicPartitionsRequest
     DescribeTransactionsRequest DescribeUserScramCredentialsRequest EndQuorumEpochRequest EndTxnRequest EnvelopeRequest
     FetchRequest FetchSnapshotRequest FindCoordinatorRequest GetTelemetrySubscriptionsRequest HeartbeatRequest

@@ -3,6 +3,7 @@
 pub mod acknowledge;
 pub mod change_offsets;
 pub mod describe_offsets;
+pub mod discards;
 pub mod fetch;
 pub mod membership;
 pub mod state;

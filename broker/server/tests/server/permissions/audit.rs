@@ -82,7 +82,11 @@ pub async fn check(rows: &mut Rows) {
             || name.starts_with("List")
             || ROUTINE.split(' ').any(|one| one == name);
         // The check of its carrier denies it.
-        let denied_as = if name == "RestoreTopic" { "CreateTopics" } else { name };
+        let denied_as = match name {
+            "RestoreTopic" => "CreateTopics",
+            "ChangeDiscards" => "DescribeConfigs",
+            _ => name,
+        };
 
         assert_eq!(rows.audited.contains(&(name.to_owned(), false)), !is_routine, "the event of {name}");
         assert!(is_routine || rows.audited.contains(&(denied_as.to_owned(), true)), "the denial of {name}");

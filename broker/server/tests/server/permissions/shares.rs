@@ -1,6 +1,9 @@
 //! Requests about share groups.
 
 use super::{Answer, DONE, GROUP, Need, Rows, TOPIC, group, on_cluster, topic};
+use klamm_private::{
+    ChangeDiscards, DiscardAction, DiscardCause, DiscardedRecords, ListDiscards, PrivateRequest,
+};
 use klamm_protocol::{
     AlterShareGroupOffsetsRequest, DeleteShareGroupOffsetsRequest, DeleteShareGroupStateRequest,
     DescribeShareGroupOffsetsRequest, ErrorCode, InitializeShareGroupStateRequest,
@@ -17,9 +20,9 @@ use klamm_protocol::{
 };
 use klamm_security::acl::{
     Operation::{ClusterAction, Delete, Describe, Read},
-    ResourceType,
+    Permission, ResourceType,
 };
-use klamm_share::{Operation, Progress, StateRequest};
+use klamm_share::{Cause, Discard, Operation, Progress, StateRequest};
 use klamm_types::{LeaderEpoch, Offset, PartitionIndex, TopicId, TopicIdPartition};
 
 const SHARED: &str = "share-group-of-rows";
@@ -32,6 +35,7 @@ pub async fn check(rows: &mut Rows) {
     membership(rows).await;
     offsets(rows).await;
     delivery(rows).await;
+    discards(rows).await;
     let (state_epoch, start, leader_epoch) = (1, Offset(0), LeaderEpoch(0));
     state::<InitializeShareGroupStateRequest>(rows, Operation::Initialize { state_epoch, start }).await;
     state::<ReadShareGroupStateRequest>(rows, Operation::Read { leader_epoch }).await;
@@ -85,6 +89,36 @@ async fn delivery(rows: &mut Rows) {
         ..Default::default()
     };
     rows.check(fetch, &[&[shared(Read)], &[topic(Read)]], DONE).await;
+}
+
+async fn discards(rows: &mut Rows) {
+    let topic_id = TopicId(rows.permit(&[]).await);
+    let discard = Discard { offsets: Offset(4711)..Offset(4712), cause: Cause::Rejected, joined: None };
+    let change = Progress { discards: [discard].into_iter().collect(), ..Progress::at(Offset(0)) };
+    let write = Operation::Write { state_epoch: -1, leader_epoch: LeaderEpoch::NONE, change };
+    let partition = TopicIdPartition { topic: topic_id, partition: PartitionIndex(0) };
+    let request = WriteShareGroupStateRequest::new(SHARED.into(), &[(partition, write)]);
+    rows.admin.ask(&request).await.expect("the broker responds");
+
+    let list = ListDiscards { group: SHARED.into(), partition: None }.to_carrier();
+    rows.check(|_| list.clone(), &[&[shared(Describe)]], DONE).await;
+    for (needs, is_shown) in [(&[shared(Describe)][..], false), (&[shared(Describe), topic(Describe)], true)]
+    {
+        rows.permit(&Vec::from_iter(needs.iter().map(|need| (*need, Permission::Allow)))).await;
+        let text = rows.send(&list, i16::MAX).await.expect("the request can be encoded");
+        assert_eq!(text.contains("4711"), is_shown, "{text}");
+    }
+
+    let selection = DiscardedRecords {
+        topic: TOPIC.into(),
+        partition: 0,
+        cause: DiscardCause::Rejected,
+        first: 0,
+        last: 0,
+        records: 1,
+    };
+    let change = ChangeDiscards { group: SHARED.into(), selection, action: DiscardAction::Redeliver };
+    rows.check(|_| change.to_carrier(), &[&[shared(Read)], &[topic(Read)]], DONE).await;
 }
 
 /// The partition is negative, so that the answer does not depend on the load of a coordinator.

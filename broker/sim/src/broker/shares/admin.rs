@@ -1,7 +1,11 @@
-//! The requests before and after a run. Each returns `None` if it must be repeated.
+//! The requests of an administrator. Each returns `None` if it must be repeated.
 
-use super::{GROUP, ledger::Place};
-use crate::broker::{client::Client, shared_state::SharedState};
+use super::{
+    GROUP,
+    ledger::{Ledger, Place},
+};
+use crate::broker::{client::Client, shared_state::SharedState, workload::TOPIC};
+use klamm_private::{ChangeDiscards, DiscardAction, ListDiscards, PrivateRequest};
 use klamm_protocol::{
     CreateTopicsRequest, DescribeConfigsRequest, DescribeShareGroupOffsetsRequest, ErrorCode, FetchRequest,
     FindCoordinatorRequest, IncrementalAlterConfigsRequest,
@@ -38,7 +42,7 @@ impl Admin {
     }
 
     /// Creates the dead-letter topic, and gives the group its settings on all brokers.
-    pub(super) async fn prepare(&self, replicas: i16, locks: u32) -> Option<()> {
+    pub(super) async fn prepare(&self, replicas: i16, locks: u32, has_dead_letters: bool) -> Option<()> {
         let consent = CreatableTopicConfig {
             name: "errors.deadletterqueue.group.enable".into(),
             value: Some("true".into()),
@@ -54,11 +58,12 @@ impl Admin {
         let request = CreateTopicsRequest { topics: vec![topic], timeout_ms: 10_000, validate_only: false };
         let code = ErrorCode::from_code(client.call(5, &request).await.ok()?.topics.first()?.error_code)?;
         matches!(code, ErrorCode::None | ErrorCode::TopicAlreadyExists).then_some(())?;
+        let dead_letters = if has_dead_letters { DEAD_LETTERS } else { "" };
         let settings = [
             ("share.auto.offset.reset", "earliest".to_owned()),
             ("share.record.lock.duration.ms", "15000".to_owned()),
             ("share.partition.max.record.locks", locks.to_string()),
-            ("errors.deadletterqueue.topic.name", DEAD_LETTERS.to_owned()),
+            ("errors.deadletterqueue.topic.name", dead_letters.to_owned()),
             ("errors.deadletterqueue.copy.record.enable", "true".to_owned()),
         ];
         let set = |(name, value): (&str, String)| AlterableConfig {
@@ -88,6 +93,34 @@ impl Admin {
         let found = &response.groups.first()?.topics.first()?.partitions;
         let is_done = found.len() == partitions as usize && found.iter().all(|one| one.lag == 0);
         is_done.then(|| found.iter().map(|one| one.start_offset).collect())
+    }
+
+    /// Checks the discarded records of a partition, and redelivers those from a random offset on, or all. Returns the
+    /// number that were listed.
+    pub(super) async fn redeliver(&self, ledger: &Ledger, partition: i32, is_total: bool) -> Option<i64> {
+        let list = ListDiscards { group: GROUP.into(), partition: Some((TOPIC.into(), partition)) };
+        let response = self.coordinator().await?.call(4, &list.to_carrier()).await.ok()?;
+        let ranges = ListDiscards::read_response(response).ok()?;
+        for offset in ranges.iter().flat_map(|range| range.first..=range.last) {
+            ledger.check_discarded((partition, offset));
+        }
+
+        let skipped = if is_total { 0 } else { self.world.random_u64() as usize % ranges.len().max(1) };
+        let mut rest = ranges[skipped..].to_vec();
+        rest.sort_by_key(|range| range.cause.name());
+        for of_cause in rest.chunk_by(|a, b| a.cause == b.cause) {
+            let mut selection = of_cause[0].clone();
+            selection.last = of_cause.last()?.last;
+            let what = format!("shared record redelivered: {}", selection.cause.name());
+            let change = ChangeDiscards { group: GROUP.into(), selection, action: DiscardAction::Redeliver };
+
+            let (mut client, _) =
+                Client::connect_to_leader(&self.world, &self.shared.brokers, partition).await.ok()?;
+            ledger.begin_redelivery();
+            ChangeDiscards::read_response(client.call(4, &change.to_carrier()).await.ok()?).ok()?;
+            self.shared.count_reached(&what);
+        }
+        Some(ranges.iter().map(|range| range.records).sum())
     }
 
     /// The origins of all dead letters.

@@ -1,7 +1,12 @@
-//! What the members have done with each record, and the two checks of a share group:
+//! What the members have done with each record, and the checks of a share group:
 //!
-//! - A fetch that was sent after the confirmation of a record's acknowledgement does not deliver that record.
-//! - In the end each record was accepted by a member, or is in the dead-letter topic.
+//! - A fetch that was sent after the confirmation of a record's acknowledgement does not deliver that record, unless it
+//!   may have been discarded and a redelivery was requested.
+//! - A record that was accepted in time is not listed as discarded.
+//! - In the end each record was accepted by a member, or is in the dead-letter topic. Without that topic, a last
+//!   redelivery of the discarded records comes before.
+//!
+//! A member checks itself that a record which it has released again waits.
 
 use crate::{Simulation, broker::shared_state::SharedState};
 use parking_lot::Mutex;
@@ -25,6 +30,9 @@ struct State {
     accepted: BTreeSet<Place>,
     /// The time at which a member learned that the record is accepted or rejected.
     confirmed: BTreeMap<Place, Duration>,
+    /// The records that a member has rejected, or has got for the last time.
+    discardable: BTreeSet<Place>,
+    has_redelivered: bool,
     is_calm: bool,
 }
 
@@ -48,7 +56,9 @@ impl Ledger {
 
     /// Checks a record of a fetch that was sent at `asked`.
     pub(super) fn deliver(&self, place: Place, asked: Duration) {
-        let confirmed = self.state.lock().confirmed.get(&place).copied();
+        let state = self.state.lock();
+        let may_return = state.has_redelivered && state.discardable.contains(&place);
+        let confirmed = state.confirmed.get(&place).copied().filter(|_| !may_return);
         if let Some(at) = confirmed.filter(|at| *at <= asked) {
             self.shared.report_violation(&format!(
                 "the shared record {place:?} is delivered after its acknowledgement at {at:?}"
@@ -58,6 +68,22 @@ impl Ledger {
 
     pub(super) fn accept(&self, place: Place) {
         self.state.lock().accepted.insert(place);
+    }
+
+    pub(super) fn allow_discard(&self, place: Place) {
+        self.state.lock().discardable.insert(place);
+    }
+
+    pub(super) fn begin_redelivery(&self) {
+        self.state.lock().has_redelivered = true;
+    }
+
+    pub(super) fn check_discarded(&self, place: Place) {
+        let state = self.state.lock();
+        if state.confirmed.contains_key(&place) && !state.discardable.contains(&place) {
+            self.shared
+                .report_violation(&format!("the accepted shared record {place:?} is listed as discarded"));
+        }
     }
 
     pub(super) fn confirm(&self, place: Place) {

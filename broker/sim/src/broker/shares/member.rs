@@ -17,18 +17,34 @@ const REJECT: i8 = 3;
 /// The epoch of the request that closes a session.
 const CLOSES: i32 = -1;
 
+/// The default waits after each delivery, less a tenth for clocks that drift.
+const WAITS_MS: [u64; 5] = [0, 0, 1285, 2571, 5142];
+const DELIVERIES_MAX: i16 = 5;
+
+/// The confirmed releases of a session: the time at which each was sent, and the delivery that it has ended.
+type Releases = BTreeMap<i64, (Duration, i16)>;
+
 pub(super) struct Member {
     admin: Admin,
     ledger: Arc<Ledger>,
     id: Str,
+    /// It releases some records each time, until the faults have ended.
+    has_poison_pills: bool,
     epoch: i32,
     assigned: Vec<(Uuid, i32)>,
 }
 
 impl Member {
-    pub(super) fn new(admin: &Admin, ledger: &Arc<Ledger>, number: u32) -> Self {
+    pub(super) fn new(admin: &Admin, ledger: &Arc<Ledger>, number: u32, has_poison_pills: bool) -> Self {
         let id = format!("member-{number}").into();
-        Self { admin: admin.clone(), ledger: Arc::clone(ledger), id, epoch: 0, assigned: Vec::new() }
+        Self {
+            admin: admin.clone(),
+            ledger: Arc::clone(ledger),
+            id,
+            has_poison_pills,
+            epoch: 0,
+            assigned: Vec::new(),
+        }
     }
 
     pub(super) async fn run(mut self) {
@@ -70,6 +86,8 @@ impl Member {
         let Admin { world, shared } = &self.admin;
         let (mut client, _) = Client::connect_to_leader(world, &shared.brokers, partition).await.ok()?;
         let (mut verdicts, fetches) = (BTreeMap::new(), 2 + self.random(20) as i32);
+        let leader_epoch = client.known_leader_epoch(partition).await?;
+        let (mut releases, mut deliveries) = (Releases::new(), BTreeMap::new());
         let closes = self.ledger.is_calm() || self.random(2) == 0;
         for epoch in (0..fetches).chain(closes.then_some(CLOSES)) {
             verdicts
@@ -89,14 +107,36 @@ impl Member {
                 let settled =
                     verdicts.iter().filter(|(_, kind)| code == ErrorCode::None && **kind != RELEASE);
                 settled.for_each(|(offset, _)| self.ledger.confirm((partition, *offset)));
+
+                let released =
+                    verdicts.iter().filter(|(_, kind)| code == ErrorCode::None && **kind == RELEASE);
+                releases.extend(released.map(|(offset, _)| (*offset, (asked, deliveries[offset]))));
             }
             (data.error_code == 0).then_some(())?;
+
+            deliveries = delivery_counts(data).collect();
+            // A new leader epoch ends all waits.
+            if let Some(offset) = self.find_early(&releases, &deliveries)
+                && client.known_leader_epoch(partition).await? == leader_epoch
+            {
+                shared
+                    .report_violation(&format!("the shared record {:?} has not waited", (partition, offset)));
+            }
             verdicts = self.process(data, asked);
             if !self.ledger.is_calm() {
                 world.sleep(Duration::from_millis(self.random(60))).await;
             }
         }
         Some(())
+    }
+
+    /// Finds a record that has returned before the end of its wait.
+    fn find_early(&self, releases: &Releases, deliveries: &BTreeMap<i64, i16>) -> Option<i64> {
+        deliveries.iter().find_map(|(offset, count)| {
+            let (at, released) = releases.get(offset).filter(|(_, released)| released + 1 == *count)?;
+            let wait = Duration::from_millis(*WAITS_MS.get(*released as usize)?);
+            (self.ledger.now() < *at + wait).then_some(*offset)
+        })
     }
 
     fn request(
@@ -134,7 +174,7 @@ impl Member {
         let sent: Vec<_> =
             batches.map(|batch| batch.header().base_offset.0..batch.header().next_offset().0).collect();
         let mut verdicts = BTreeMap::new();
-        for offset in data.acquired_records.iter().flat_map(|range| range.first_offset..=range.last_offset) {
+        for (offset, deliveries) in delivery_counts(data) {
             let place = (data.partition_index, offset);
             if !sent.iter().any(|batch| batch.contains(&offset)) {
                 self.admin
@@ -144,10 +184,15 @@ impl Member {
             self.ledger.deliver(place, asked);
             let kind = match self.random(100) {
                 _ if self.ledger.is_calm() => ACCEPT,
+                _ if self.has_poison_pills && offset % 97 == 0 => RELEASE,
                 0 => REJECT,
                 1..10 => RELEASE,
                 _ => ACCEPT,
             };
+            // The next delivery may be the last, and its response may be lost.
+            if kind == REJECT || deliveries >= DELIVERIES_MAX - 1 {
+                self.ledger.allow_discard(place);
+            }
             verdicts.insert(offset, kind);
         }
         if !self.ledger.is_calm() && self.random(200) == 0 {
@@ -155,4 +200,11 @@ impl Member {
         }
         verdicts
     }
+}
+
+fn delivery_counts(data: &PartitionData) -> impl Iterator<Item = (i64, i16)> {
+    let ranges = data.acquired_records.iter();
+    ranges.flat_map(|range| {
+        (range.first_offset..=range.last_offset).map(|offset| (offset, range.delivery_count))
+    })
 }

@@ -1,4 +1,4 @@
-//! Rules about committed offsets that are outside of their log, or soon will be.
+//! Rules about records that a group loses or soon will, and about committed offsets outside of their log.
 
 use super::{
     Check, Rule, group_causes,
@@ -6,9 +6,9 @@ use super::{
 };
 use crate::{
     Alert, Component,
-    Severity::{Critical, Warning},
+    Severity::{Critical, Hint, Warning},
     Subject,
-    text::{quoted, time},
+    text::{count, quoted, time},
     trend::describe_position,
 };
 use klamm_evidence::{Expiry, ExpiryCause};
@@ -49,6 +49,23 @@ pub(super) const RULES: &[Rule] = &[
                       the topic until the group has caught up, and tell its owners about the gap.",
         }],
         check: lost_records,
+    },
+    Rule {
+        name: "discarded-records",
+        title: "A share group has discarded records",
+        effect: "No consumer has accepted them, and the lag leaves them out. Retention will delete them.",
+        reports: "[Discarded records](../guides/share-groups.md#discarded-records) that are still in the log. \
+                  Warning: some have reached the delivery limit, and were not rejected by a consumer. Klamm only.",
+        cause: Some(Component::Groups.rank(215)),
+        alerts: &[Alert {
+            name: "GroupDiscardedRecords",
+            severity: Warning,
+            minutes: 2,
+            query: Some("klamm_health_group{check=\"discarded-records\"} == 1"),
+            runbook: "`klamm groups discarded GROUP` lists the records. Fix the consumer or what it depends on, and \
+                      add `--redeliver`. If the records are not needed, add `--forget`.",
+        }],
+        check: discarded_records,
     },
     Rule {
         name: "offset-beyond-end",
@@ -152,6 +169,38 @@ fn lost_records(check: &mut Check<'_>) {
         let change = "Keep the records for longer than the group may pause (retention.ms, retention.bytes), and tell \
                       its owners about the gap. The offsets of a group that nobody uses expire by themselves.";
         check.report(Warning, Subject::Group(id.clone()), evidence, change);
+    }
+}
+
+/// A consumer rejects a record on purpose, so only the others are a fault.
+fn discarded_records(check: &mut Check<'_>) {
+    for (id, group) in groups(check) {
+        let Some(trend) = &group.trend else {
+            if group.kind == "share" {
+                check.skip_advice(NO_HISTORY);
+            }
+            continue;
+        };
+        if trend.discards.is_empty() {
+            continue;
+        }
+
+        let exhausted: i64 = trend.discards.iter().map(|one| one.exhausted).sum();
+        let rejected: i64 = trend.discards.iter().map(|one| one.rejected).sum();
+        let severity = if exhausted > 0 { Warning } else { Hint };
+        fault(check, severity, id, "has discarded records");
+
+        let evidence = format!(
+            "It has discarded {} in {}: {exhausted} at the delivery limit, and {rejected} as rejected.",
+            count((exhausted + rejected) as usize, "record"),
+            names(trend.discards.iter().map(|one| &one.partition))
+        );
+        let change = format!(
+            "Fix the consumer or what it depends on, and run `klamm groups discarded {} --redeliver`. If the records \
+             are not needed, use --forget instead.",
+            quoted(id, "GROUP")
+        );
+        check.report(severity, Subject::Group(id.clone()), evidence, change);
     }
 }
 

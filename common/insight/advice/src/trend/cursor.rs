@@ -4,8 +4,8 @@ use super::{
     LAG_MIN, PATIENCE_MAX, RECENT, WAIT_OF_WARNING,
     peaks::{HABIT_MIN, Peaks},
 };
-use crate::{PartitionName, Progress};
-use klamm_evidence::{RecordLoss, Standstill, Trend};
+use crate::{PartitionName, Progress, ShareProgress};
+use klamm_evidence::{DiscardCount, RecordLoss, Standstill, Trend};
 use std::{ops::Range, time::Duration};
 
 /// A single offset may be the marker of the last transaction, or the result of a commit that is off by one.
@@ -40,16 +40,22 @@ pub(super) struct Reading {
     pub held: i64,
     /// Of the first record of the lag, if the leader was asked.
     pub age: Option<Duration>,
+    pub share: ShareProgress,
 }
 
 impl Reading {
     pub fn committed(progress: &Progress) -> Self {
-        let Progress { committed, start, end, lag, held, age, .. } = *progress;
-        Self { committed: Some(committed), start: start.unwrap_or(0), end, lag, held, age }
+        let Progress { committed, start, end, lag, held, age, share, .. } = *progress;
+        Self { committed: Some(committed), start: start.unwrap_or(0), end, lag, held, age, share }
     }
 
     pub fn uncommitted(log: &Range<i64>) -> Self {
         Self { start: log.start, end: log.end, ..Self::default() }
+    }
+
+    /// Grows with each record that the group finishes, also while the start offset of a share group stands.
+    fn work_done(&self) -> Option<i64> {
+        self.committed.map(|offset| offset.saturating_add(self.share.finished))
     }
 
     fn readable_end(&self) -> i64 {
@@ -211,7 +217,7 @@ impl Cursor {
         }
 
         let mut movement = Movement::default();
-        if let (Some(from), Some(to)) = (before.committed, reading.committed)
+        if let (Some(from), Some(to)) = (before.work_done(), reading.work_done())
             && self.is_read(tick.now)
         {
             movement.produced = produced;
@@ -304,7 +310,7 @@ impl Cursor {
 
     fn time_standstill(&mut self, tick: &Tick, reading: &Reading, duty: Duty) {
         let before = self.reading;
-        let stands = reading.committed == before.committed;
+        let stands = reading.work_done() == before.work_done();
         let records_wait = before.has_waiting_records() && reading.has_waiting_records();
 
         // Consumers with manual assignment may have chosen only some partitions of a topic.
@@ -423,6 +429,11 @@ impl Cursor {
 
         if let Some(committed) = committed.filter(|committed| *committed > end) {
             trend.beyond_end.push(standstill(committed.saturating_sub(end), Duration::ZERO));
+        }
+
+        let ShareProgress { exhausted, rejected, .. } = self.reading.share;
+        if exhausted + rejected > 0 {
+            trend.discards.push(DiscardCount { partition: partition.clone(), exhausted, rejected });
         }
 
         let pending = self.reading.expired();

@@ -1,7 +1,7 @@
 //! A trend in a few words, for the lists of the console and the command line.
 
 use super::{LAG_MIN, WAIT_OF_WARNING, series::takes_at_least};
-use crate::text::time;
+use crate::text::{count, time};
 use klamm_evidence::{Pace, RecordLoss, Standstill, Trend};
 
 /// One outage of a database can make a member late twice.
@@ -42,6 +42,7 @@ fn find_trouble(trend: &Trend) -> Option<(&'static str, String)> {
     // A running group keeps its offsets of topics that it no longer reads.
     let matters = |loss: &&RecordLoss| !trend.is_active || loss.is_acute || loss.skipped > 0;
     let lost: i64 = trend.losses.iter().filter(matters).map(RecordLoss::records).sum();
+    let exhausted: i64 = trend.discards.iter().map(|one| one.exhausted).sum();
 
     if let Some(expiry) = trend.expiry.as_ref().filter(|_| lost == 0) {
         let (topic, index) = &expiry.partition;
@@ -55,6 +56,9 @@ fn find_trouble(trend: &Trend) -> Option<(&'static str, String)> {
         ))
     } else if lost > 0 {
         Some(("Lost records", format!("has lost {lost} records, which expired unread")))
+    } else if exhausted > 0 {
+        let records = count(exhausted as usize, "record");
+        Some(("Discarded records", format!("has discarded {records} at the delivery limit")))
     } else if let Some((lag_time, limit)) =
         trend.lag_time.zip(trend.max_lag).filter(|(lag, limit)| lag > limit)
     {

@@ -1,7 +1,7 @@
 //! Simulated groups, sampled every five seconds and judged as in a broker.
 
 use super::*;
-use crate::{Area, Group, Member, Outcome, Progress, State, monitor};
+use crate::{Area, Group, Member, Outcome, Progress, ShareProgress, State, monitor};
 use klamm_evidence::{Pace, Trend};
 use std::collections::BTreeSet;
 
@@ -75,7 +75,8 @@ impl World {
                 group.members[index % self.members].partitions.insert(name.clone());
             }
 
-            let lag = (one.end - one.held - self.markers - one.committed.max(one.start.unwrap_or(0))).max(0);
+            let first = one.committed.max(one.start.unwrap_or(0));
+            let lag = (one.end - one.held - self.markers - one.share.finished - first).max(0);
             if self.is_leader_silent {
                 group.unknown.insert(name);
             } else if one.committed < 0 {
@@ -299,6 +300,31 @@ fn a_loss_is_remembered_after_the_jump() {
 
     // a commit and a purge between the two reads of one sample
     World::new(1, 1000, 1).run(5, idle).run(5, expire).run(10, jump).check("Keeping up", &[]);
+}
+
+#[test]
+fn discarded_records_are_a_fault_unless_they_were_rejected() {
+    let discard = |exhausted, rejected| {
+        move |world: &mut World| {
+            world.partitions[0].share = ShareProgress { finished: 0, exhausted, rejected }
+        }
+    };
+
+    let world = World::with_past(0).run(60, discard(0, 7)).check("Keeping up", &[]);
+    let world = world.run(5, discard(1, 7)).check("Discarded records", &["discarded-records"]);
+    world.run(5, discard(0, 0)).check("Keeping up", &[]);
+}
+
+#[test]
+fn a_share_group_that_works_behind_a_waiting_record_is_not_stuck() {
+    let work = |world: &mut World| {
+        world.produce(50);
+        world.partitions[0].share.finished += 50;
+    };
+
+    let world = World::with_past(20).run(600, work);
+    assert_eq!(world.faults, BTreeSet::new());
+    world.run(120, |world| world.produce(1)).check("Stuck", &["stalled-group"]);
 }
 
 #[test]

@@ -64,6 +64,12 @@ pub struct PartitionResult {
     pub state_epoch: i32,
     pub start_offset: i64,
     pub state_batches: Vec<StateBatch>,
+
+    /// Tag 10000.
+    pub generation: i32,
+
+    /// Tag 10001.
+    pub discards: Vec<DiscardedRange>,
 }
 
 impl Structure for PartitionResult {
@@ -77,8 +83,29 @@ impl Structure for PartitionResult {
         let start_offset = reader.i64()?;
         let state_batches =
             reader.array(true, StateBatch::LEAST, |reader| StateBatch::read(reader, version))?;
-        reader.tagged(|_, _| Ok(false))?;
-        Ok(Self { partition, error_code, error_message, state_epoch, start_offset, state_batches })
+        let mut generation = 0;
+        let mut discards = Vec::new();
+        reader.tagged(|reader, tag| {
+            match tag {
+                10000 => generation = reader.i32()?,
+                10001 => {
+                    discards = reader
+                        .array(true, DiscardedRange::LEAST, |reader| DiscardedRange::read(reader, version))?
+                }
+                _ => return Ok(false),
+            }
+            Ok(true)
+        })?;
+        Ok(Self {
+            partition,
+            error_code,
+            error_message,
+            state_epoch,
+            start_offset,
+            state_batches,
+            generation,
+            discards,
+        })
     }
 
     fn write<S: Sink>(&self, out: &mut S, version: i16) -> Result<(), EncodeError> {
@@ -88,7 +115,18 @@ impl Structure for PartitionResult {
         out.i32(self.state_epoch)?;
         out.i64(self.start_offset)?;
         out.array(&self.state_batches, true, |out, element| element.write(out, version))?;
-        out.uvarint(0);
+        out.uvarint(u32::from(self.generation != 0) + u32::from(!self.discards.is_empty()));
+        if self.generation != 0 {
+            out.uvarint(10000);
+            out.uvarint(4);
+            out.i32(self.generation)?;
+        }
+        if !self.discards.is_empty() {
+            out.tag(10001, |out| {
+                out.array(&self.discards, true, |out, element| element.write(out, version))
+            })?;
+            out.array(&self.discards, true, |out, element| element.write(out, version))?;
+        }
         Ok(())
     }
 }
@@ -119,6 +157,48 @@ impl Structure for StateBatch {
         out.i8(self.delivery_state)?;
         out.i16(self.delivery_count)?;
         out.uvarint(0);
+        Ok(())
+    }
+}
+/// A part of `ReadShareGroupStateResponse`, versions 0.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct DiscardedRange {
+    pub first_offset: i64,
+    pub last_offset: i64,
+    pub is_rejected: bool,
+
+    /// Tag 10000.
+    pub joined_records: i64,
+}
+
+impl Structure for DiscardedRange {
+    const LEAST: usize = 18;
+
+    fn read(reader: &mut Reader, _version: i16) -> Result<Self, DecodeError> {
+        let first_offset = reader.i64()?;
+        let last_offset = reader.i64()?;
+        let is_rejected = reader.bool()?;
+        let mut joined_records = 0;
+        reader.tagged(|reader, tag| {
+            match tag {
+                10000 => joined_records = reader.i64()?,
+                _ => return Ok(false),
+            }
+            Ok(true)
+        })?;
+        Ok(Self { first_offset, last_offset, is_rejected, joined_records })
+    }
+
+    fn write<S: Sink>(&self, out: &mut S, _version: i16) -> Result<(), EncodeError> {
+        out.i64(self.first_offset)?;
+        out.i64(self.last_offset)?;
+        out.bool(self.is_rejected)?;
+        out.uvarint(u32::from(self.joined_records != 0));
+        if self.joined_records != 0 {
+            out.uvarint(10000);
+            out.uvarint(8);
+            out.i64(self.joined_records)?;
+        }
         Ok(())
     }
 }

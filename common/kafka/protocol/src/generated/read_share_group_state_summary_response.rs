@@ -68,6 +68,12 @@ pub struct PartitionResult {
 
     /// In versions 1.
     pub delivery_complete_count: i32,
+
+    /// Tag 10000.
+    pub generation: i32,
+
+    /// Tag 10001.
+    pub discards: Vec<DiscardedRange>,
 }
 
 impl Default for PartitionResult {
@@ -80,6 +86,8 @@ impl Default for PartitionResult {
             leader_epoch: 0,
             start_offset: 0,
             delivery_complete_count: -1,
+            generation: 0,
+            discards: Vec::new(),
         }
     }
 }
@@ -95,7 +103,19 @@ impl Structure for PartitionResult {
         let leader_epoch = reader.i32()?;
         let start_offset = reader.i64()?;
         let delivery_complete_count = if version >= 1 { reader.i32()? } else { -1 };
-        reader.tagged(|_, _| Ok(false))?;
+        let mut generation = 0;
+        let mut discards = Vec::new();
+        reader.tagged(|reader, tag| {
+            match tag {
+                10000 => generation = reader.i32()?,
+                10001 => {
+                    discards = reader
+                        .array(true, DiscardedRange::LEAST, |reader| DiscardedRange::read(reader, version))?
+                }
+                _ => return Ok(false),
+            }
+            Ok(true)
+        })?;
         Ok(Self {
             partition,
             error_code,
@@ -104,6 +124,8 @@ impl Structure for PartitionResult {
             leader_epoch,
             start_offset,
             delivery_complete_count,
+            generation,
+            discards,
         })
     }
 
@@ -117,7 +139,60 @@ impl Structure for PartitionResult {
         if version >= 1 {
             out.i32(self.delivery_complete_count)?;
         }
-        out.uvarint(0);
+        out.uvarint(u32::from(self.generation != 0) + u32::from(!self.discards.is_empty()));
+        if self.generation != 0 {
+            out.uvarint(10000);
+            out.uvarint(4);
+            out.i32(self.generation)?;
+        }
+        if !self.discards.is_empty() {
+            out.tag(10001, |out| {
+                out.array(&self.discards, true, |out, element| element.write(out, version))
+            })?;
+            out.array(&self.discards, true, |out, element| element.write(out, version))?;
+        }
+        Ok(())
+    }
+}
+/// A part of `ReadShareGroupStateSummaryResponse`, versions 0–1.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct DiscardedRange {
+    pub first_offset: i64,
+    pub last_offset: i64,
+    pub is_rejected: bool,
+
+    /// Tag 10000.
+    pub joined_records: i64,
+}
+
+impl Structure for DiscardedRange {
+    const LEAST: usize = 18;
+
+    fn read(reader: &mut Reader, _version: i16) -> Result<Self, DecodeError> {
+        let first_offset = reader.i64()?;
+        let last_offset = reader.i64()?;
+        let is_rejected = reader.bool()?;
+        let mut joined_records = 0;
+        reader.tagged(|reader, tag| {
+            match tag {
+                10000 => joined_records = reader.i64()?,
+                _ => return Ok(false),
+            }
+            Ok(true)
+        })?;
+        Ok(Self { first_offset, last_offset, is_rejected, joined_records })
+    }
+
+    fn write<S: Sink>(&self, out: &mut S, _version: i16) -> Result<(), EncodeError> {
+        out.i64(self.first_offset)?;
+        out.i64(self.last_offset)?;
+        out.bool(self.is_rejected)?;
+        out.uvarint(u32::from(self.joined_records != 0));
+        if self.joined_records != 0 {
+            out.uvarint(10000);
+            out.uvarint(8);
+            out.i64(self.joined_records)?;
+        }
         Ok(())
     }
 }

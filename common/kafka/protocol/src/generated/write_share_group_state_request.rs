@@ -69,6 +69,15 @@ pub struct PartitionData {
     /// In versions 1.
     pub delivery_complete_count: i32,
     pub state_batches: Vec<StateBatch>,
+
+    /// Tag 10000.
+    pub generation: i32,
+
+    /// Tag 10001.
+    pub discards: Vec<DiscardedRange>,
+
+    /// Tag 10002.
+    pub is_whole: bool,
 }
 
 impl Default for PartitionData {
@@ -80,6 +89,9 @@ impl Default for PartitionData {
             start_offset: 0,
             delivery_complete_count: -1,
             state_batches: Vec::new(),
+            generation: -1,
+            discards: Vec::new(),
+            is_whole: false,
         }
     }
 }
@@ -95,7 +107,21 @@ impl Structure for PartitionData {
         let delivery_complete_count = if version >= 1 { reader.i32()? } else { -1 };
         let state_batches =
             reader.array(true, StateBatch::LEAST, |reader| StateBatch::read(reader, version))?;
-        reader.tagged(|_, _| Ok(false))?;
+        let mut generation = -1;
+        let mut discards = Vec::new();
+        let mut is_whole = false;
+        reader.tagged(|reader, tag| {
+            match tag {
+                10000 => generation = reader.i32()?,
+                10001 => {
+                    discards = reader
+                        .array(true, DiscardedRange::LEAST, |reader| DiscardedRange::read(reader, version))?
+                }
+                10002 => is_whole = reader.bool()?,
+                _ => return Ok(false),
+            }
+            Ok(true)
+        })?;
         Ok(Self {
             partition,
             state_epoch,
@@ -103,6 +129,9 @@ impl Structure for PartitionData {
             start_offset,
             delivery_complete_count,
             state_batches,
+            generation,
+            discards,
+            is_whole,
         })
     }
 
@@ -115,7 +144,27 @@ impl Structure for PartitionData {
             out.i32(self.delivery_complete_count)?;
         }
         out.array(&self.state_batches, true, |out, element| element.write(out, version))?;
-        out.uvarint(0);
+        out.uvarint(
+            u32::from(self.generation != -1)
+                + u32::from(!self.discards.is_empty())
+                + u32::from(self.is_whole),
+        );
+        if self.generation != -1 {
+            out.uvarint(10000);
+            out.uvarint(4);
+            out.i32(self.generation)?;
+        }
+        if !self.discards.is_empty() {
+            out.tag(10001, |out| {
+                out.array(&self.discards, true, |out, element| element.write(out, version))
+            })?;
+            out.array(&self.discards, true, |out, element| element.write(out, version))?;
+        }
+        if self.is_whole {
+            out.uvarint(10002);
+            out.uvarint(1);
+            out.bool(self.is_whole)?;
+        }
         Ok(())
     }
 }
@@ -146,6 +195,48 @@ impl Structure for StateBatch {
         out.i8(self.delivery_state)?;
         out.i16(self.delivery_count)?;
         out.uvarint(0);
+        Ok(())
+    }
+}
+/// A part of `WriteShareGroupStateRequest`, versions 0–1.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct DiscardedRange {
+    pub first_offset: i64,
+    pub last_offset: i64,
+    pub is_rejected: bool,
+
+    /// Tag 10000.
+    pub joined_records: i64,
+}
+
+impl Structure for DiscardedRange {
+    const LEAST: usize = 18;
+
+    fn read(reader: &mut Reader, _version: i16) -> Result<Self, DecodeError> {
+        let first_offset = reader.i64()?;
+        let last_offset = reader.i64()?;
+        let is_rejected = reader.bool()?;
+        let mut joined_records = 0;
+        reader.tagged(|reader, tag| {
+            match tag {
+                10000 => joined_records = reader.i64()?,
+                _ => return Ok(false),
+            }
+            Ok(true)
+        })?;
+        Ok(Self { first_offset, last_offset, is_rejected, joined_records })
+    }
+
+    fn write<S: Sink>(&self, out: &mut S, _version: i16) -> Result<(), EncodeError> {
+        out.i64(self.first_offset)?;
+        out.i64(self.last_offset)?;
+        out.bool(self.is_rejected)?;
+        out.uvarint(u32::from(self.joined_records != 0));
+        if self.joined_records != 0 {
+            out.uvarint(10000);
+            out.uvarint(8);
+            out.i64(self.joined_records)?;
+        }
         Ok(())
     }
 }

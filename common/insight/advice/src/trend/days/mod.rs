@@ -235,6 +235,7 @@ impl Site {
                 held: log.end - log.stable(),
                 age: age.filter(|age| !age.is_zero() && self.every(2 * TICK)),
                 timestamp_delay: seconds(self.timestamp_delay),
+                ..Progress::default()
             };
             group.progress.insert(name, progress);
         }
