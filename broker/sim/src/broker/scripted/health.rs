@@ -1,10 +1,19 @@
 //! The health checks of idle brokers: each outage raises a critical one, and nothing else does.
 
-use super::{Cluster, Durability, LOG_DIRECTORY, Layout, Node, SETTLE, Setup, check_seeds, require};
+use super::{
+    Cluster, Durability, LOG_DIRECTORY, Layout, Node, SETTLE, Setup, TOPIC, TOPIC_RESOURCE, check_seeds,
+    configure, coordinator, require,
+};
 use crate::{Simulation, Violation, mutants, run_once};
+use klamm_protocol::{
+    DeleteTopicsRequest, OffsetCommitRequest, OffsetFetchRequest,
+    offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic},
+};
 use std::{path::Path, time::Duration};
 
 const INTER_BROKER_PORT: u16 = 9092;
+const GROUP_RESOURCE: i8 = 32;
+const DAY_MS: i64 = 24 * 3_600_000;
 const STEP: Duration = Duration::from_millis(100);
 
 async fn start(simulation: &Simulation, brokers: i32) -> Setup {
@@ -118,4 +127,42 @@ async fn recording_controller_loses_power(simulation: Simulation) -> Result<(), 
 #[test]
 fn each_timeline_has_an_event_once_after_all_nodes_have_crashed() {
     check_seeds(recording_controller_loses_power, mutants::KeepEventsLocal, 0..2);
+}
+
+/// A group without members exceeds its declared lag, in a topic that keeps its records.
+async fn group_is_idle(simulation: Simulation) -> Result<(), Violation> {
+    let setup = start(&simulation, 1).await;
+    let node = setup.create_topic("delete").await;
+    configure(&setup, node, (TOPIC_RESOURCE, TOPIC), "retention.ms", "-1").await;
+    configure(&setup, node, (GROUP_RESOURCE, "idle"), "klamm.max.lag.ms", "1000").await;
+    for _ in 0..20 {
+        setup.produce(node, "record", -1).await;
+    }
+
+    let partitions = vec![OffsetCommitRequestPartition { committed_offset: 1, ..Default::default() }];
+    let commit = OffsetCommitRequest {
+        group_id: "idle".into(),
+        generation_id_or_member_epoch: -1,
+        topics: vec![OffsetCommitRequestTopic { name: TOPIC.into(), partitions, ..Default::default() }],
+        ..Default::default()
+    };
+    coordinator(&setup.world, &setup.cluster.names(), "idle").await.call(7, &commit).await.unwrap();
+
+    node.host.jump_clock(6 * DAY_MS);
+    simulation.sleep(SETTLE).await;
+    assert_eq!(raised(node), [("lag-limit", "warning")]);
+    node.host.jump_clock(2 * DAY_MS);
+    check_all_pass(&setup).await;
+
+    let fetch = OffsetFetchRequest { group_id: "idle".into(), topics: None, ..Default::default() };
+    require(!setup.call(node, 7, &fetch).await.topics.is_empty(), "the group has lost its offset")?;
+
+    let delete =
+        DeleteTopicsRequest { topic_names: vec![TOPIC.into()], timeout_ms: 10_000, ..Default::default() };
+    require(setup.call(node, 5, &delete).await.responses[0].error_code == 0, "the group blocks a deletion")
+}
+
+#[test]
+fn a_group_raises_no_alert_and_blocks_no_deletion_after_seven_idle_days() {
+    assert_eq!(run_once(0, group_is_idle, false).result, Ok(()));
 }
