@@ -114,7 +114,7 @@ def test_offsets_and_log_starts_wait_for_the_output_before_them(tmp_path):
     eventually("the reset is followed", lambda: committed(standby, "app") == {("input", 0): (1, "")})
 
     delete_records(source, "input", 9)
-    command(standby, "promote")
+    source.promote(standby)
     assert len(values(standby, "input")) == 1
 
 
