@@ -5,7 +5,7 @@ import time
 
 from clusters import WatchedCluster
 from day import Scenario, Team
-from remedies import MOVES_OFFSETS, RETIRES, commands_of, seconds_before, text_of
+from remedies import MOVES_OFFSETS, REMOVES_NODE, RETIRES, commands_of, seconds_before, text_of
 
 SHARED = ("shared", WatchedCluster)
 
@@ -93,7 +93,7 @@ class OnCall(Team):
         that this command must end the incident. `is_expiring` says that retention deletes unread records until then.
         """
         service = application.service
-        commands = commands_of(self.findings)
+        commands = [command for command in commands_of(self.findings) if not REMOVES_NODE.match(command)]
         last = [command for command in commands if RETIRES.match(command)]
         if last and any(member.goes_on() for member in service.members):
             self.miss(f"`{last[0]}` is printed for an application that runs")

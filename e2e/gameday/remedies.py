@@ -5,6 +5,8 @@ import re
 # The application must be stopped for the first, and be gone for good for the second.
 MOVES_OFFSETS = re.compile(r"klamm groups reset ")
 RETIRES = re.compile(r"klamm groups delete")
+# This is for a node that is gone for good, and those of the incidents come back.
+REMOVES_NODE = re.compile(r"klamm cluster remove ")
 # These discard what a healthy application has written or has yet to read.
 DISCARDS = re.compile(r"klamm (transactions abort|groups (reset|delete)|topics delete)")
 

@@ -235,7 +235,7 @@ groups:
     annotations:
       summary: "A broker is down"
       description: "Its replicas fall behind, and the other brokers carry its load."
-      runbook: "Start the broker. If it runs, its `/readyz` says why it is fenced. If it is gone for good, reassign its partitions and unregister it."
+      runbook: "Start the broker. If it runs, its `/readyz` says why it is fenced. If it is gone for good, remove it with `klamm cluster remove`, or from its Cluster under the operator."
   - alert: KlammBucketFails
     expr: "(klamm_bucket_failing or last_over_time(klamm_bucket_failing[130s]) and on (job, instance) up == 0) > 0"
     for: 10m
@@ -604,7 +604,7 @@ groups:
     annotations:
       summary: "The metadata quorum tolerates no failure"
       description: "If one more voter fails, no leader can be elected and no topic can be changed."
-      runbook: "Bring the voter back before you stop any other. If it runs, its `/readyz` names the cause."
+      runbook: "Bring the voter back before you stop any other. If it runs, its `/readyz` names the cause. If it has lost its disk, format a new one with `--no-initial-controllers`; the operator does that by itself."
   - alert: KlammReconciliationsFail
     expr: "rate(klamm_operator_reconciliations_total{outcome=\"failed\"}[10m]) > 0"
     for: 20m

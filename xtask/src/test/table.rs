@@ -680,10 +680,17 @@ pub const SUITES: &[Suite] = &[
     },
     Suite {
         name: "upgrade",
-        about: "A rolling upgrade from the last release, and a comparison of their metrics and reports",
+        about: "An upgrade from the last release, a comparison of their reports, and the systemd guide",
         part: "counterparts",
         seconds: 1500, // most of it builds that release
-        directories: &["broker/", "common/", "cli/", "e2e/upgrade/", "e2e/harness/"],
+        directories: &[
+            "broker/",
+            "common/",
+            "cli/",
+            "docs/guides/systemd.md",
+            "e2e/upgrade/",
+            "e2e/harness/",
+        ],
         commands: &["cargo xtask upgrade"],
         ..RELEASE
     },

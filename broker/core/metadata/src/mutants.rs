@@ -26,6 +26,8 @@ klamm_types::mutants! {
     IgnoreBrokerEpoch,
     /// A broker's session ignores slow links, and the time for which the controller holds its heartbeat.
     FixedSessions,
+    /// A node loses its vote for good if it stops between the removal of its old disk and the addition of the new one.
+    ForgetReservedVote,
     /// The controller grants a restart ticket although partitions or the quorum need the broker.
     GrantUnsafeTicket,
     /// A standby gives its producers the ids that mirrored batches have too.

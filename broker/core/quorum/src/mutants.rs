@@ -15,6 +15,8 @@ klamm_types::mutants! {
     ForgetVote,
     /// The leader accepts a change of voters while another is not committed (KIP-853).
     ConcurrentVoterChanges,
+    /// A node with a new disk votes in the name of its old one (KIP-853).
+    VoteForFormerDisk,
     /// A new leader of static voters writes them to the log, without their directory ids.
     LogStaticVoters,
     /// A node that was made the only voter does not write this to its metadata log.

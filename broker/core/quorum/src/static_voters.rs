@@ -7,7 +7,7 @@
 
 use crate::{
     CallId, ControlRecord, Effect, Leader, Payload, Progress, Quorum, ReplicaKey, Role, Voter, Voters,
-    leader::Change,
+    leader::Change, mutants,
 };
 use klamm_protocol::ErrorCode;
 use klamm_types::Offset;
@@ -21,7 +21,9 @@ impl Quorum {
 
     /// A request for `key` is for this replica. The nodes of a static quorum name no directory.
     pub(crate) fn is_me(&self, key: ReplicaKey) -> bool {
-        key == self.me || (key.id == self.me.id && key.directory.0.is_zero())
+        let is_any_directory = key.directory.0.is_zero() || mutants::VoteForFormerDisk.active();
+
+        key == self.me || (key.id == self.me.id && is_any_directory)
     }
 
     /// Lets the leader of a static quorum count the requests of `replica` for the voter with its id.

@@ -33,7 +33,7 @@ use klamm_metadata::{
     FeatureRange,
     decide::{
         BUCKET_FEATURE, LATE_PARTITIONS_LEVEL, Registration, STEPS_FEATURE, TRANSIT_FEATURE,
-        UNDELETE_FEATURE, allows_periodic_flush,
+        UNDELETE_FEATURE, allows_periodic_flush, broker_feature, join_feature,
     },
 };
 use klamm_net::{Budget, Service, ShutdownSignal, serve};
@@ -166,6 +166,7 @@ pub async fn start_with_stores(
     let settings = broker.node.settings.clone();
     let balancing = leader_balancing::run(world.clone(), settings, controller.clone(), shutdown.clone());
     world.spawn.spawn("leader_balancing", Box::pin(balancing));
+    broker.spawn_until("voters", &shutdown, crate::membership::voters::run);
     let mut registration = registration::start(&broker, heartbeats, registrations, &shutdown, fail);
     tokio::select! {
         biased;
@@ -342,7 +343,10 @@ fn node_registrations(
     };
     broker.features.push(FeatureRange { name: STEPS_FEATURE.into(), min: 0, max: 1 });
 
-    let controller = Registration { endpoints: endpoints(true), directories: Vec::new(), ..broker.clone() };
+    let mut controller =
+        Registration { endpoints: endpoints(true), directories: Vec::new(), ..broker.clone() };
+    controller.features.extend(broker_feature(settings));
+    controller.features.extend(join_feature(settings));
     NodeRegistrations { broker, controller }
 }
 

@@ -125,7 +125,7 @@ impl FaultScheduler {
     /// Waits until the metadata quorum has the voters that it should have.
     pub async fn wait_for_voters(&self) -> Result<(), Violation> {
         let deadline = self.simulation.elapsed() + RECOVERY_LIMIT;
-        while !self.restore_voters().await {
+        while !self.has_voters().await {
             self.restart_ended_brokers();
             if self.simulation.elapsed() > deadline {
                 let what =
@@ -255,7 +255,7 @@ impl FaultScheduler {
         loop {
             let result = if quiet && self.active().unclean > 0 {
                 Err("another fault is active".to_owned())
-            } else if !self.restore_voters().await {
+            } else if !self.has_voters().await {
                 Err("the quorum does not have its voters".to_owned())
             } else {
                 self.workload.all_in_sync().await
@@ -267,8 +267,8 @@ impl FaultScheduler {
         }
     }
 
-    async fn restore_voters(&self) -> bool {
-        self.cluster.layout.voters() == 1 || voters::restore(self.workload.world(), &self.cluster).await
+    async fn has_voters(&self) -> bool {
+        self.cluster.layout.voters() == 1 || voters::are_complete(self.workload.world(), &self.cluster).await
     }
 
     fn active(&self) -> MutexGuard<'_, ActiveFaults> {

@@ -20,6 +20,7 @@ mod only_replica;
 mod operations;
 mod producers;
 mod restored_cluster;
+mod returning_voter;
 mod slow_election;
 mod steps;
 mod topics;

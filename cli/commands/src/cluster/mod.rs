@@ -1,9 +1,12 @@
 //! `klamm cluster`.
 
+mod can_restart;
 mod health;
 mod moves;
+mod nodes;
 mod progress;
 mod reassign;
+mod remove;
 mod restore_status;
 mod throttle;
 
@@ -49,6 +52,10 @@ enum Action {
     Reassign(reassign::Arguments),
     /// List the reassignments that are in progress
     Reassignments(progress::Arguments),
+    /// Move a node's replicas away, take its vote, and unregister it once you have stopped it
+    Remove(remove::Arguments),
+    /// Check that partitions and the metadata quorum can do without a node now; the exit code is 1 if they cannot
+    CanRestart(can_restart::Arguments),
     /// Show the bytes and the time that running restores have left; the exit code is 1 if one lacks records
     RestoreStatus,
     /// Raise the feature levels once all nodes are upgraded; older versions cannot open the data afterwards
@@ -87,6 +94,8 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<()> {
         Action::Elect(arguments) => elect(&cluster, &arguments, format).await,
         Action::Reassign(arguments) => reassign::run(&cluster, &arguments, format).await,
         Action::Reassignments(arguments) => progress::run(&cluster, &arguments, format).await,
+        Action::Remove(arguments) => remove::run(&cluster, &arguments, format).await,
+        Action::CanRestart(arguments) => can_restart::run(&cluster, &arguments, format).await,
         Action::RestoreStatus => restore_status::run(&cluster, format).await,
         Action::FinalizeUpgrade => features::finalize(&cluster, format).await,
         Action::Config { broker, changes, all } => {

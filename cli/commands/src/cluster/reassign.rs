@@ -110,26 +110,35 @@ pub async fn run(cluster: &Cluster, arguments: &Arguments, format: Format) -> an
         return Ok(());
     }
 
+    execute(cluster, &layout, &rounds, arguments.throttle).await?;
+    output::progress(format_args!("{} reassigned", output::counted(rows.len(), "partition")));
+    Ok(())
+}
+
+/// Returns when all moves are complete. `rate` limits the bytes per second that each broker copies.
+pub async fn execute(
+    cluster: &Cluster,
+    layout: &Layout,
+    rounds: &[Replicas],
+    rate: Option<i64>,
+) -> anyhow::Result<()> {
     let mut throttled = Vec::new();
-    if let Some(rate) = arguments.throttle {
-        throttled = throttle::set(cluster, rate, &throttle::new_replicas(&layout.replicas, &rounds)).await?;
+    if let Some(rate) = rate {
+        throttled = throttle::set(cluster, rate, &throttle::new_replicas(&layout.replicas, rounds)).await?;
         output::progress(
             "If this command ends early, the throttle stays. \
              `klamm cluster reassignments --watch --unthrottle` then removes it after the moves.",
         );
     } else {
-        throttle::tell(cluster, &rounds).await;
+        throttle::tell(cluster, rounds).await;
     }
-    for round in &rounds {
+    for round in rounds {
         cluster
             .reassign(&round.iter().map(|(key, target)| (key.clone(), Some(target.clone()))).collect())
             .await?;
         progress::wait(cluster, round).await?;
     }
-    throttle::remove(cluster, &throttled).await?;
-
-    output::progress(format_args!("{} reassigned", output::counted(rows.len(), "partition")));
-    Ok(())
+    throttle::remove(cluster, &throttled).await
 }
 
 async fn plan(cluster: &Cluster, arguments: &Arguments, layout: &Layout) -> anyhow::Result<Vec<Replicas>> {

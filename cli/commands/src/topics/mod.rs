@@ -56,7 +56,7 @@ enum Action {
         /// Number of partitions [default: num.partitions of the cluster]
         #[arg(long, short)]
         partitions: Option<i32>,
-        /// Number of replicas of each partition [default: default.replication.factor of the cluster]
+        /// Number of replicas of each partition [default: default.replication.factor, or else up to 3]
         #[arg(long, short, alias = "replication-factor")]
         replicas: Option<i16>,
         /// Setting of the topic; can be given several times

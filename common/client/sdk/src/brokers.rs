@@ -5,7 +5,7 @@ use futures::future::try_join_all;
 use klamm_client::{ClientError, check_error_code};
 use klamm_protocol::{
     DescribeClusterRequest, DescribeLogDirsRequest, DescribeLogDirsResponse, ErrorCode, Request,
-    describe_log_dirs_response::DescribeLogDirsResult,
+    UnregisterBrokerRequest, UnregisterControllerRequest, describe_log_dirs_response::DescribeLogDirsResult,
 };
 use klamm_types::{BrokerId, PartitionIndex, Str};
 use klamm_world::BoxFuture;
@@ -67,6 +67,26 @@ impl Cluster {
             let mut brokers: Vec<Broker> = brokers.collect();
             brokers.sort_by_key(|broker| broker.id);
             Ok(brokers)
+        })
+    }
+
+    /// Returns `BROKER_ID_NOT_REGISTERED` if there is no such broker. One that still runs registers again.
+    pub fn unregister_broker(&self, id: BrokerId) -> BoxFuture<'_, Result<()>> {
+        Box::pin(async move {
+            let response = self.ask(&UnregisterBrokerRequest { broker_id: id.0 }).await?;
+            check_error_code(response.error_code, response.error_message.as_ref(), || {
+                format!("unregister broker {id}")
+            })
+        })
+    }
+
+    /// Returns `CONTROLLER_ID_NOT_REGISTERED` if there is no such controller, and `INVALID_REQUEST` for a voter.
+    pub fn unregister_controller(&self, id: BrokerId) -> BoxFuture<'_, Result<()>> {
+        Box::pin(async move {
+            let response = self.ask(&UnregisterControllerRequest { controller_id: id.0 }).await?;
+            check_error_code(response.error_code, response.error_message.as_ref(), || {
+                format!("unregister controller {id}")
+            })
         })
     }
 

@@ -44,6 +44,8 @@ pub const CONTROLLED_SHUTDOWN_ENABLE: Key<bool> =
     Key::new("controlled.shutdown.enable", Some("true"));
 pub const CONTROLLER_LISTENER_NAMES: Key<Str> =
     Key::new("controller.listener.names", Some("CONTROLLER"));
+pub const CONTROLLER_QUORUM_AUTO_JOIN_ENABLE: Key<bool> =
+    Key::new("controller.quorum.auto.join.enable", Some("false"));
 pub const CONTROLLER_QUORUM_BOOTSTRAP_SERVERS: Key<Str> =
     Key::new("controller.quorum.bootstrap.servers", Some(""));
 pub const CONTROLLER_QUORUM_ELECTION_BACKOFF_MAX_MS: Key<Duration> =
@@ -681,6 +683,7 @@ pub(crate) fn read_all(settings: &crate::Settings) {
     let _ = settings.read(CONNECTIONS_MAX_REAUTH_MS);
     let _ = settings.read(CONTROLLED_SHUTDOWN_ENABLE);
     let _ = settings.read(CONTROLLER_LISTENER_NAMES);
+    let _ = settings.read(CONTROLLER_QUORUM_AUTO_JOIN_ENABLE);
     let _ = settings.read(CONTROLLER_QUORUM_BOOTSTRAP_SERVERS);
     let _ = settings.read(CONTROLLER_QUORUM_ELECTION_BACKOFF_MAX_MS);
     let _ = settings.read(CONTROLLER_QUORUM_ELECTION_TIMEOUT_MS);

@@ -179,7 +179,6 @@ mod tests {
             "sasl.mechanism.inter.broker.protocol=PLAINTEXT",
             "sasl.mechanism.controller.protocol=",
             "offsets.topic.compression.codec=3",
-            "controller.quorum.auto.join.enable=true",
             "early.start.listeners=PLAINTEXT",
             "config.providers.env.param.allowlist.pattern=.*",
             "listener.name.plaintext.num.partitions=9",

@@ -64,6 +64,7 @@ pub use quorum::voters::choose_voters;
 pub use refused::Refused;
 pub use removal::leaving_brokers;
 pub use rollout::canary::CanaryState;
+pub use rollout::impact::impact_on_partitions;
 pub use rollout::safe::{Blocker, blockers};
 pub use rollout::{Invariant, check_invariants, is_rolling, needs_partitions, restart_order};
 pub use spread::SPREAD_LOST;

@@ -7,7 +7,7 @@ use super::{
 use crate::{Kind, Refusal};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use klamm_advice::HealthReport;
-use klamm_metadata::decide::RestartTicket;
+use klamm_metadata::decide::{Member, Members, RestartTicket};
 use klamm_operator_api::Cluster;
 use klamm_types::{BrokerId, Uuid};
 use std::collections::{BTreeMap, BTreeSet};
@@ -192,21 +192,9 @@ pub struct QuorumRecord {
 }
 
 /// Members of the metadata quorum, as its leader reports them.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct ObservedQuorum {
-    pub voters: Vec<ObservedMember>,
-    pub observers: Vec<ObservedMember>,
-}
+pub type ObservedQuorum = Members<String>;
 
-/// Member of the metadata quorum. A broker with another log directory is another member.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct ObservedMember {
-    pub broker: BrokerId,
-    /// Id of the log directory.
-    pub directory: String,
-    /// Time since the member last had the complete metadata log.
-    pub behind_millis: u64,
-}
+pub type ObservedMember = Member<String>;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ObservedPartition {

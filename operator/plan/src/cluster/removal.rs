@@ -2,8 +2,8 @@
 //! quorum, for example after `replicas` was raised for a moment. Until then it keeps running.
 
 use super::{
-    Accepted, BrokerClaim, Observed, Roles, ValidatedCluster, Wait, pools_or_default,
-    quorum::{retirement, roles, voters},
+    Accepted, BrokerClaim, Observed, ObservedMember, Roles, ValidatedCluster, Wait, pools_or_default,
+    quorum::{retirement, roles},
     validated::{broker_ids, names, node_ids},
 };
 use crate::{Reason, Refusal};
@@ -85,7 +85,7 @@ pub(super) fn is_abandoned(cluster: &ValidatedCluster, observed: &Observed, id: 
     let Some(quorum) = &observed.quorum_members else { return false };
 
     observed.broker(id).is_none()
-        && quorum.voters.iter().filter(|voter| voter.broker == id).all(voters::is_gone)
+        && quorum.voters.iter().filter(|voter| voter.broker == id).all(ObservedMember::is_gone)
         && cluster.brokers().any(|(pool, other)| other == id && !pool.roles.broker)
         && leaving(cluster, observed).contains(&id)
 }

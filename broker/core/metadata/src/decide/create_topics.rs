@@ -1,8 +1,8 @@
 //! Creation of topics.
 
 use super::{
-    Load, Refused, RetentionDefaults, change::directory_of_new, check_name, hidden::REQUESTED_FACTOR,
-    is_internal, request_size::check_most,
+    Load, Redundancy, Refused, RetentionDefaults, change::directory_of_new, check_name,
+    hidden::REQUESTED_FACTOR, is_internal, minimum::MIN_IN_SYNC, request_size::check_most,
 };
 use crate::{Image, Partition, Record, Topic, image::partition_record};
 use klamm_protocol::{ConfigRecord, ErrorCode, TopicRecord};
@@ -31,6 +31,7 @@ pub struct TopicDefaults {
     /// `klamm.registry.listener` is set.
     pub has_registry: bool,
     pub retention: RetentionDefaults,
+    pub redundancy: Redundancy,
 }
 
 impl TopicDefaults {
@@ -42,6 +43,7 @@ impl TopicDefaults {
                 .unwrap_or(i16::MAX),
             has_registry: layers.read(keys::KLAMM_REGISTRY_LISTENER).is_some(),
             retention: RetentionDefaults::of(layers),
+            redundancy: Redundancy::CONFIGURED,
             excess: match layers.read(keys::KLAMM_REPLICATION_FACTOR_EXCESS).as_str() {
                 "reduce" => Excess::Reduce,
                 _ => Excess::Reject,
@@ -86,6 +88,12 @@ pub fn create_topic(
     {
         configs.insert(REQUESTED_FACTOR.name().into(), factor.to_string().into());
     }
+
+    let target = new.assignments.first().map_or(factor.unsigned_abs().into(), |(_, replicas)| replicas.len());
+    if let Some(minimum) = defaults.redundancy.minimum(target) {
+        configs.entry(Str::from_static(MIN_IN_SYNC)).or_insert_with(|| minimum.to_string().into());
+    }
+
     let mut topic = Topic { name: new.name.clone(), id, partitions: Vec::new() };
     let mut records = vec![TopicRecord { name: topic.name.clone(), topic_id: id.0 }.into()];
     records.extend(configs.iter().map(|(name, value)| set_config(&topic.name, name, value)));
@@ -125,7 +133,10 @@ fn checked_configs(configs: &[(Str, Option<Str>)]) -> Result<Values, Refused> {
 }
 
 fn requested_factor(defaults: TopicDefaults, new: &NewTopic) -> i16 {
-    if new.replication_factor == -1 { defaults.replication_factor } else { new.replication_factor }
+    match new.replication_factor {
+        -1 => defaults.redundancy.factor().unwrap_or(defaults.replication_factor),
+        factor => factor,
+    }
 }
 
 /// Replicas that the controller chooses.
@@ -143,7 +154,8 @@ fn choose(load: &mut Load, defaults: TopicDefaults, new: &NewTopic) -> Result<Ve
         ));
     }
     check_most(partitions)?;
-    let replicas = match defaults.excess {
+    let is_chosen = new.replication_factor == -1 && defaults.redundancy.factor().is_some();
+    let replicas = match if is_chosen { Excess::Reduce } else { defaults.excess } {
         // `add_missing_replicas` adds the others when more brokers join
         _ if is_internal(&new.name) => wanted.min(load.usable().max(1)),
         Excess::Reduce if load.usable() > 0 => wanted.min(load.registered()),

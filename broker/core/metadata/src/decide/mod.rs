@@ -35,6 +35,7 @@ mod placement;
 mod producer_ids;
 mod protection;
 mod reassign;
+mod redundancy;
 mod request_size;
 mod restart_ticket;
 mod restore;
@@ -49,6 +50,7 @@ mod tests;
 mod topic_name;
 mod undelete;
 mod update_features;
+mod voters;
 
 pub use acls::{create_acls, delete_acls};
 pub use alter_partition::{IsrChange, IsrDecision, alter_partition};
@@ -91,6 +93,7 @@ pub use placement::Load;
 pub use producer_ids::{PRODUCER_IDS_PER_BLOCK, ProducerIdBlock, allocate_producer_ids};
 pub use protection::{Extent, Protection};
 pub use reassign::{Reassignment, list_reassignments, reassign_partition};
+pub use redundancy::{DEFAULT_MIN_IN_SYNC, DEFAULT_REPLICAS, Redundancy, broker_feature};
 pub use request_size::{PARTITIONS_MAX, RECORDS_MAX, check_new_partitions, check_new_topics, check_records};
 pub use restart_ticket::{RestartTicket, required_in_sync};
 pub use restore::{
@@ -111,6 +114,7 @@ pub use undelete::{
     select_deleted, set_closed,
 };
 pub use update_features::{FeatureChange, FeatureUpdate, update_features};
+pub use voters::{LIVE_MILLIS, Member, Members, VoterStep, join_feature, set_vote_reserved, voter_steps};
 
 use brokers::{change_each, change_first};
 use change::{Change, DataLoss, Election};

@@ -1,17 +1,12 @@
 //! AddRaftVoter (KIP-853): makes an observer of the metadata quorum a voter.
 
 use super::raft;
-use crate::{api::call::Call, state::Broker};
+use crate::{api::call::Call, membership::voters::kraft_versions};
 use klamm_broker_controller::{NotController, wire};
-use klamm_client::ClientError;
 use klamm_metadata::decide::Refused;
-use klamm_protocol::{AddRaftVoterRequest, AddRaftVoterResponse, ApiVersionsRequest, ErrorCode};
-use klamm_settings::{elements, keys};
+use klamm_protocol::{AddRaftVoterRequest, AddRaftVoterResponse, ErrorCode};
 use klamm_types::Str;
 use std::{sync::Arc, time::Duration};
-
-/// The feature whose level determines the support for changes of the voters.
-const KRAFT_VERSION: &str = "kraft.version";
 
 pub async fn decide(
     call: Arc<Call>,
@@ -47,30 +42,4 @@ async fn add(call: &Call, request: &AddRaftVoterRequest) -> Result<Result<(), Re
         Err(refused) => return Ok(Err(refused)),
     };
     raft::change_voters(call, request.cluster_id.as_ref(), wire::parse_add_voter(request, versions)).await
-}
-
-/// Asks the new voter for its supported levels of `kraft.version`. A node that cannot be reached must not become a voter.
-async fn kraft_versions(broker: &Broker, request: &AddRaftVoterRequest) -> Result<(i16, i16), Refused> {
-    let names = broker.node.settings.read(keys::CONTROLLER_LISTENER_NAMES);
-    let is_controller_listener = |name: &str| elements(&names).any(|one| one == name);
-    let listener =
-        request.listeners.iter().find(|one| is_controller_listener(&one.name)).ok_or_else(|| {
-            let text =
-                format!("the new voter has no listener that controller.listener.names contains ({names})");
-            Refused::new(ErrorCode::InvalidRequest, text)
-        })?;
-    let unreachable = |error: ClientError| {
-        let text = format!("the supported kraft.version of node {} is unknown: {error}", request.voter_id);
-        Refused::new(ErrorCode::RequestTimedOut, text)
-    };
-    let connected = broker.node.peers.connect(&listener.name, &listener.host, listener.port).await;
-    let mut connection = connected.map_err(unreachable)?;
-    let api_versions = ApiVersionsRequest {
-        client_software_name: Str::from_static("klamm"),
-        client_software_version: Str::from_static(env!("CARGO_PKG_VERSION")),
-        ..Default::default()
-    };
-    let response = connection.call(&api_versions).await.map_err(unreachable)?;
-    let feature = response.supported_features.iter().find(|one| one.name == KRAFT_VERSION);
-    Ok(feature.map_or((0, 0), |one| (one.min_version, one.max_version)))
 }

@@ -5,8 +5,8 @@ use klamm_broker_controller::{Decision, NotController, random_id};
 use klamm_metadata::{
     Image, Record,
     decide::{
-        Load, NewTopic, Refused, TopicDefaults, apply, check_case, check_new_topics, create_topic,
-        with_generations,
+        Load, NewTopic, Redundancy, Refused, TopicDefaults, apply, check_case, check_new_topics,
+        create_topic, with_generations,
     },
 };
 use klamm_protocol::{
@@ -35,11 +35,13 @@ pub async fn decide(
         (request.topics.iter().map(parse).collect(), request.validate_only);
     let caller = Arc::clone(&call);
     let controller = call.controller();
+    let voters: Vec<_> = controller.quorum().voters().iter().map(|voter| voter.key.id).collect();
     let decided = controller.decide(move |image| {
         let node = &caller.broker.node;
         let ids = std::iter::repeat_with(|| TopicId(random_id(&node.world)));
         let count = |partitions| caller.count_changed_partitions(partitions, REFUSED_FROM);
         let layers = image.layers(node.id, node.settings.values());
+        let redundancy = Redundancy::of(image, &node.settings, &voters);
         let checked = check_new_topics(TopicDefaults::of(layers), &new_topics).and_then(|()| {
             caller.check_records(new_topics.iter().map(|topic| 1 + topic.configs.len()).sum())
         });
@@ -59,7 +61,7 @@ pub async fn decide(
             refusal.is_none()
         });
 
-        let (records, mut answer) = create(image, layers, &new_topics, ids, ignores_case, &count);
+        let (records, mut answer) = create(image, layers, redundancy, &new_topics, ids, ignores_case, &count);
         answer.extend(of_source);
         let records = with_generations(image, records, node.world.clock.majority_time());
         Decision { records: if validate_only { Vec::new() } else { records }, answer: Ok(answer) }
@@ -105,12 +107,14 @@ pub fn error_response(request: &CreateTopicsRequest, error: &Refused) -> CreateT
 fn create(
     image: &Image,
     layers: Layers<'_>,
+    redundancy: Redundancy,
     topics: &[NewTopic],
     mut ids: impl Iterator<Item = TopicId>,
     ignores_case: bool,
     count: &dyn Fn(usize) -> Result<(), Refused>,
 ) -> (Vec<Record>, Vec<CreatableTopicResult>) {
-    let (mut next, mut load, defaults) = (image.clone(), Load::of(image), TopicDefaults::of(layers));
+    let (mut next, mut load) = (image.clone(), Load::of(image));
+    let defaults = TopicDefaults { redundancy, ..TopicDefaults::of(layers) };
     let (mut records, mut results) = (Vec::new(), Vec::new());
     let (repeated, mut reported) = (repeated(topics.iter().map(|topic| &topic.name)), BTreeSet::new());
     for topic in topics {
@@ -224,8 +228,9 @@ mod tests {
         ];
         let topics: Vec<_> = topics.iter().map(parse).collect();
         let ids = (1..).map(|number| TopicId(Uuid([number; 16])));
+        let layers = image.layers(samples::ME, &file);
         let (records, results) =
-            create(&image, image.layers(samples::ME, &file), &topics, ids, false, &|_| Ok(()));
+            create(&image, layers, Redundancy::CONFIGURED, &topics, ids, false, &|_| Ok(()));
         let summary: Vec<_> =
             results.iter().map(|one| (one.name.as_str(), one.error_code, one.num_partitions)).collect();
         let (collides, twice, number) = (

@@ -178,7 +178,9 @@ fn error_result(topic: &DeleteTopicState, error: &Refused) -> DeletableTopicResu
 mod tests {
     use super::*;
     use crate::state::samples;
-    use klamm_metadata::decide::{Excess, Load, NewTopic, RetentionDefaults, TopicDefaults, create_topic};
+    use klamm_metadata::decide::{
+        Excess, Load, NewTopic, Redundancy, RetentionDefaults, TopicDefaults, create_topic,
+    };
     use klamm_types::Uuid;
 
     #[test]
@@ -190,6 +192,7 @@ mod tests {
             excess: Excess::Reject,
             has_registry: false,
             retention: RetentionDefaults::UNLIMITED,
+            redundancy: Redundancy::CONFIGURED,
         };
         for (id, name) in [(1, "a"), (3, "b")] {
             let new =

@@ -147,7 +147,9 @@ fn describe(
 mod tests {
     use super::*;
     use crate::state::samples;
-    use klamm_metadata::decide::{Excess, Load, NewTopic, RetentionDefaults, TopicDefaults, create_topic};
+    use klamm_metadata::decide::{
+        Excess, Load, NewTopic, Redundancy, RetentionDefaults, TopicDefaults, create_topic,
+    };
     use klamm_protocol::describe_topic_partitions_request::{Cursor as RequestCursor, TopicRequest};
     use klamm_types::{TopicId, Uuid};
 
@@ -174,6 +176,7 @@ mod tests {
             excess: Excess::Reject,
             has_registry: false,
             retention: RetentionDefaults::UNLIMITED,
+            redundancy: Redundancy::CONFIGURED,
         };
         let mut image = samples::image();
         for (id, name, partitions) in [(1, "a", 3), (2, "b", 2)] {

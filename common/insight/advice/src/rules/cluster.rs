@@ -43,7 +43,7 @@ pub(super) const RULES: &[Rule] = &[
                 minutes: 10,
                 query: None,
                 runbook: "Start the broker. If it runs, its `/readyz` says why it is fenced. If it is gone for good, \
-                          reassign its partitions and unregister it.",
+                          remove it with `klamm cluster remove`, or from its Cluster under the operator.",
             },
         ],
         check: broker_down,
@@ -113,15 +113,18 @@ fn broker_down(check: &mut Check<'_>) {
         problems.push(format!("broker {id} {problem}"));
 
         let evidence = format!("It {sign}, and has {}.", count(replicas, "replica"));
+        let removal = format!(
+            "If it is gone for good, run `klamm cluster remove {id}`, or remove it from its Cluster."
+        );
         let (severity, change) = match replicas {
-            0 if !state.is_stale() => (Hint, "Start it, or unregister it if it is gone for good."),
+            0 if !state.is_stale() => (Hint, "Start it."),
             _ => (
                 Warning,
                 "Start it; its log says why it stopped. If it runs, its /readyz says why it is fenced: its metadata \
-                 disk may be full or hang, or its link to the controllers is cut. If it is gone for good, reassign its partitions.",
+                 disk may be full or hang, or its link to the controllers is cut.",
             ),
         };
-        check.report(severity, Subject::Broker(id), evidence, change);
+        check.report(severity, Subject::Broker(id), evidence, format!("{change} {removal}"));
     }
 
     if !down.is_empty() {

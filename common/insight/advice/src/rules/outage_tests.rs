@@ -132,6 +132,24 @@ fn a_lost_quorum_is_first_and_makes_the_partitions_unknown() {
 }
 
 #[test]
+fn a_node_with_a_new_disk_is_not_healthy_before_it_votes() {
+    let with_two_disks = |voter_millis: u64, observer_millis: u64| {
+        move |state: &mut State| {
+            let Quorum::Led { voters, observers, .. } = &mut state.quorum else { return };
+            voters[2].behind = Some(std::time::Duration::from_millis(voter_millis));
+            observers.push(crate::Voter {
+                id: 2,
+                behind: Some(std::time::Duration::from_millis(observer_millis)),
+            });
+        }
+    };
+
+    let advice = check(with_two_disks(900, 100), "Degraded: Voter 2 does not follow the metadata quorum.");
+    assert!(advice.findings[0].change.contains("new disk, and get their votes back"));
+    check(with_two_disks(100, 900), HEALTHY);
+}
+
+#[test]
 fn a_silent_quorum_with_all_brokers_is_not_blamed_on_them() {
     let silent = |state: &mut State| state.quorum = Quorum::Silent("timeout".into());
     let line = "Failing: The metadata quorum has no leader: check";

@@ -4,9 +4,10 @@ use super::{Check, Rule};
 use crate::{
     Alert, Component, Condition, Quorum,
     Severity::{Critical, Hint, Warning},
-    Subject,
+    Subject, Voter,
     text::{capital, count, list, verb},
 };
+use std::time::Duration;
 
 pub(super) const RULES: &[Rule] = &[
     Rule {
@@ -40,7 +41,9 @@ pub(super) const RULES: &[Rule] = &[
             severity: Warning,
             minutes: 10,
             query: None,
-            runbook: "Bring the voter back before you stop any other. If it runs, its `/readyz` names the cause.",
+            runbook: "Bring the voter back before you stop any other. If it runs, its `/readyz` names the cause. If \
+                      it has lost its disk, format a new one with `--no-initial-controllers`; the operator does that \
+                      by itself.",
         }],
         check: fragile_quorum,
     },
@@ -95,13 +98,20 @@ fn no_quorum(check: &mut Check<'_>) {
 
 fn fragile_quorum(check: &mut Check<'_>) {
     let state = check.state;
-    let voters = match &state.quorum {
+    let (voters, observers) = match &state.quorum {
         Quorum::Led { voters, .. } if voters.is_empty() => return,
-        Quorum::Led { voters, .. } => voters,
+        Quorum::Led { voters, observers, .. } => (voters, observers),
         Quorum::Hidden(reason) | Quorum::Silent(reason) => return check.skip(reason),
     };
 
-    let failed: Vec<_> = voters.iter().filter(|voter| voter.is_behind()).map(|voter| voter.id).collect();
+    // A node can be back with a new disk before its voter is behind. It follows the log as an observer then.
+    let has_new_disk = |voter: &Voter| {
+        let is_later = |one: &Voter| one.behind < voter.behind.or(Some(Duration::MAX));
+        observers.iter().any(|one| one.id == voter.id && !one.is_behind() && is_later(one))
+    };
+    let lost = || voters.iter().filter(|voter| voter.is_behind() || has_new_disk(voter));
+
+    let failed: Vec<_> = lost().map(|voter| voter.id).collect();
     for id in &failed {
         let problem = format!("voter {id} is behind");
         match state.fenced.contains(id) {
@@ -119,12 +129,23 @@ fn fragile_quorum(check: &mut Check<'_>) {
     if failed.is_empty() {
         // Whoever runs fewer than three brokers has not planned for a failure.
         let severity = if state.brokers.len() >= 3 { Warning } else { Hint };
-        let change = "In production, run at least three brokers, and make three or five nodes voters.";
+        let change = "In production, run at least three brokers, and make three or five nodes voters. Without the \
+                      operator, a controller becomes one with controller.quorum.auto.join.enable=true.";
         check.report(severity, Subject::Cluster, format!("It has {size}, and needs a majority."), change);
     } else {
         let evidence = format!("It has {size}. Not up to date: {}.", list("node", &failed));
-        let change =
-            "Bring these nodes back before you stop any other. If one runs, its /readyz names the cause.";
+        let change = match lost().all(has_new_disk) {
+            true => {
+                "Stop no other node. These run with a new disk, and get their votes back within seconds. If not, \
+                 upgrade all controllers, remove controller.quorum.auto.join.enable=false, and read the log of the \
+                 active controller."
+            }
+            false => {
+                "Bring these nodes back before you stop any other. If one runs, its /readyz names the cause. Without \
+                 the operator, format a new disk with --no-initial-controllers, or give a node up with `klamm cluster \
+                 remove NODE`."
+            }
+        };
         check.report(Warning, Subject::Cluster, evidence, change);
     }
 }

@@ -223,6 +223,13 @@ pub(super) const QUORUM: &[ConfigDef] = &[
         "Time for which the active controller collects records before it writes them.",
     )
     .no_effect("the records that arrive during a write form the next batch"),
+    flag(
+        "controller.quorum.auto.join.enable",
+        "false",
+        "Makes this controller a voter of the metadata quorum once it has caught up. It has no effect under the \
+         operator.",
+    )
+    .differs("unless it is set to false, a voter that returns with a new disk gets its vote back"),
     list("controller.quorum.bootstrap.servers", "", Any, "Comma-separated host:port addresses of controllers, through which a node finds the metadata quorum."),
     int(
         "controller.quorum.election.backoff.max.ms",

@@ -29,7 +29,8 @@ pub(super) const STORAGE: &[ConfigDef] = &[
     )
     .differs("a broker whose directories are all cordoned still gets new replicas")
     .cluster_wide(),
-    int("default.replication.factor", "1", From(1), "Replication factor of topics that are created without one."),
+    int("default.replication.factor", "1", From(1), "Replication factor of topics that are created without one.")
+        .differs("unless it is set, a topic gets one replica for each broker, up to three"),
     flag("delete.topic.enable", "true", "Allows the deletion of topics."),
     flag(
         "klamm.check.reads",
@@ -128,7 +129,9 @@ pub(super) const STORAGE: &[ConfigDef] = &[
         .differs(ONLY_PRODUCED)
         .cluster_wide(),
     int("message.max.bytes", "1048588", From(0), "Default of the topic setting max.message.bytes.").cluster_wide(),
-    int("min.insync.replicas", "1", From(1), "Default of the topic setting min.insync.replicas. All brokers use one value: that of the active controller's file, until it is changed with kafka-configs.").cluster_wide(),
+    int("min.insync.replicas", "1", From(1), "Default of the topic setting min.insync.replicas. All brokers use one value: that of the active controller's file, until it is changed with kafka-configs.")
+        .differs("unless it is set, a new topic with three or more replicas gets 2")
+        .cluster_wide(),
     int("num.partitions", "1", From(1), "Number of partitions of topics that are created without one."),
     int("num.recovery.threads.per.data.dir", "2", From(1), "Number of threads that recover the logs of one directory.").no_effect("each log thread recovers its own logs").cluster_wide(),
     flag("unclean.leader.election.enable", "false", "Default of the topic setting unclean.leader.election.enable.")

@@ -34,13 +34,6 @@ pub(super) const UNUSED: &[ConfigDef] = &[
     ),
     unused("controller.performance.always.log.threshold.ms", Long, Some("2000"), From(0), KAFKAS_TESTS),
     unused("controller.performance.sample.period.ms", Long, Some("60000"), From(100), KAFKAS_TESTS),
-    refused(
-        "controller.quorum.auto.join.enable",
-        Boolean,
-        Some("false"),
-        Any,
-        "the operator or AddRaftVoter adds voters",
-    ),
     unused(
         "controller.quorum.fetch.max.bytes",
         Int,

@@ -5,6 +5,7 @@ use crate::cluster::{
     Names, Roles, ValidatedListener, ValidatedStorage, ValidatedVolume, adoption::node_host, names::port,
     quorum::roles, validated::broker_ids,
 };
+use klamm_metadata::decide::{DEFAULT_MIN_IN_SYNC, DEFAULT_REPLICAS};
 use klamm_operator_api::{ClusterSpec, Pool, Role};
 use klamm_types::BrokerId;
 use std::collections::BTreeMap;
@@ -70,10 +71,10 @@ pub(crate) fn settings(
 
     let mut settings: BTreeMap<String, String> =
         [("auto.create.topics.enable".to_owned(), "false".to_owned())].into();
-    if peers.brokers >= 3 {
-        settings.insert("min.insync.replicas".to_owned(), "2".to_owned());
+    if peers.brokers >= DEFAULT_REPLICAS {
+        settings.insert("min.insync.replicas".to_owned(), DEFAULT_MIN_IN_SYNC.to_string());
         // Topics with one replica would not accept writes with `min.insync.replicas=2`.
-        settings.insert("default.replication.factor".to_owned(), "3".to_owned());
+        settings.insert("default.replication.factor".to_owned(), DEFAULT_REPLICAS.to_string());
     }
     settings.extend(config.clone());
     let mut set = |key: &str, value: String| settings.insert(key.to_owned(), value);

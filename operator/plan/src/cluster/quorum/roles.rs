@@ -6,7 +6,6 @@
 //! 2. The voters change one at a time, new ones first (`voters.rs`). Only a pod with that listener becomes a voter.
 //! 3. A pool that loses the role keeps it until none of its nodes is a voter. Its pods then restart without it.
 
-use super::voters::is_live;
 use crate::cluster::{Observed, ValidatedCluster, ValidatedPool, Wait, port, removal, validated::broker_ids};
 use klamm_operator_api::{ClusterSpec, Pool, Role};
 use klamm_types::BrokerId;
@@ -147,7 +146,7 @@ fn has_left_quorum(pool: &Pool, observed: &Observed) -> bool {
 
     broker_ids(pool).all(|id| {
         quorum.voters.iter().all(|voter| voter.broker != id)
-            && quorum.observers.iter().any(|observer| observer.broker == id && is_live(observer))
+            && quorum.observers.iter().any(|observer| observer.broker == id && observer.is_live())
     })
 }
 

@@ -19,12 +19,6 @@ use std::collections::{BTreeMap, BTreeSet};
 /// More than five voters make the quorum slower without making it much safer.
 const VOTERS_MAX: usize = 5;
 
-/// Maximum time since a live member last had the complete metadata log.
-pub(in crate::cluster) const LIVE_MILLIS: u64 = 5_000;
-
-/// A voter that is this far behind is not just restarting.
-const GONE_MILLIS: u64 = 120_000;
-
 /// Chooses the largest possible odd number of voters up to five, spread over racks. Current voters stay if possible, because each change
 /// is a risk.
 #[must_use]
@@ -91,8 +85,7 @@ pub(in crate::cluster) fn next_change(cluster: &ValidatedCluster, observed: &Obs
     let eligible = without_gone_surplus(eligible, &current, quorum);
     let desired = crate::cluster::spread::spread_voters(observed, &eligible, &current);
     let lost = quorum.voters.iter().find(|voter| is_lost(observed, voter));
-    let down =
-        quorum.voters.iter().find(|voter| !is_live(voter) && !is_gone(voter) && !is_lost(observed, voter));
+    let down = quorum.restarting_voter(|voter| is_lost(observed, voter));
 
     // Future voters that need a restart first are no change yet: the rollout would wait for it, and it for the rollout.
     // The present voters stay until then.
@@ -101,15 +94,15 @@ pub(in crate::cluster) fn next_change(cluster: &ValidatedCluster, observed: &Obs
     let (later, joining): (Vec<BrokerId>, Vec<BrokerId>) =
         desired.difference(&current).partition(|id| restarting.contains(id));
     if let Some(lost) = lost {
-        return remove_voter(observed, quorum, lost, down);
+        return remove_voter(observed, quorum, lost);
     }
 
     if joining.is_empty() && later.is_empty() {
         // The active controller leaves last, so that a move of the quorum needs one election.
         let surplus = quorum.voters.iter().filter(|voter| !desired.contains(&voter.broker));
         let next =
-            surplus.min_by_key(|voter| (is_live(voter), Some(voter.broker) == observed.quorum_leader()));
-        return next.map_or(VoterChange::Done, |voter| remove_voter(observed, quorum, voter, down));
+            surplus.min_by_key(|voter| (voter.is_live(), Some(voter.broker) == observed.quorum_leader()));
+        return next.map_or(VoterChange::Done, |voter| remove_voter(observed, quorum, voter));
     }
 
     let addition = joining.first().map(|first| add_voter(observed, quorum, &joining, *first, down));
@@ -131,7 +124,7 @@ fn without_gone_surplus(
     quorum: &ObservedQuorum,
 ) -> BTreeMap<BrokerId, Option<String>> {
     let count = choose_voters(&eligible, current).len();
-    for voter in quorum.voters.iter().filter(|voter| is_gone(voter)) {
+    for voter in quorum.voters.iter().filter(|voter| voter.is_gone()) {
         if current.iter().filter(|id| eligible.contains_key(id)).count() > count {
             eligible.remove(&voter.broker);
         }
@@ -139,21 +132,9 @@ fn without_gone_surplus(
     eligible
 }
 
-fn remove_voter(
-    observed: &Observed,
-    quorum: &ObservedQuorum,
-    removed: &ObservedMember,
-    down: Option<&ObservedMember>,
-) -> VoterChange {
-    let rest = quorum.voters.iter().filter(|voter| voter.broker != removed.broker);
-    let (live, missing): (Vec<_>, Vec<_>) =
-        rest.partition(|voter| is_live(voter) && !is_lost(observed, voter));
-    let needed = missing.first().copied().filter(|_| live.len() <= missing.len());
-
-    match down.filter(|down| down.broker != removed.broker).or(needed) {
-        Some(voter) => {
-            VoterChange::Wait(Wait::VoterBeforeRemoval { voter: voter.broker, removed: removed.broker })
-        }
+fn remove_voter(observed: &Observed, quorum: &ObservedQuorum, removed: &ObservedMember) -> VoterChange {
+    match quorum.awaited_before_removal(removed.broker, |voter| is_lost(observed, voter)) {
+        Some(voter) => VoterChange::Wait(Wait::VoterBeforeRemoval { voter, removed: removed.broker }),
         None => VoterChange::Act(Step::RemoveVoter {
             broker: removed.broker,
             directory: removed.directory.clone(),
@@ -168,10 +149,10 @@ fn add_voter(
     quorum: &ObservedQuorum,
     joining: &[BrokerId],
     first: BrokerId,
-    down: Option<&ObservedMember>,
+    down: Option<BrokerId>,
 ) -> VoterChange {
     if let Some(down) = down {
-        return VoterChange::Wait(Wait::VoterBeforeAddition { voter: down.broker, added: first });
+        return VoterChange::Wait(Wait::VoterBeforeAddition { voter: down, added: first });
     }
     let directory = |id: &BrokerId| caught_up_directory(observed, quorum, *id);
     let (ready, late): (Vec<BrokerId>, Vec<BrokerId>) =
@@ -201,7 +182,7 @@ pub(crate) fn has_spare_voter(observed: &Observed, quorum: &ObservedQuorum) -> b
         let has_log = observed
             .broker(voter.broker)
             .is_none_or(|broker| broker.directory_id.as_ref() == Some(&voter.directory));
-        has_log && (is_live(voter) || !is_ready(observed, voter.broker))
+        has_log && (voter.is_live() || !is_ready(observed, voter.broker))
     };
     let all = quorum.voters.len();
     all == 1 || quorum.voters.iter().filter(votes_when_ready).count() > all / 2 + 1
@@ -210,21 +191,13 @@ pub(crate) fn has_spare_voter(observed: &Observed, quorum: &ObservedQuorum) -> b
 /// Returns true if no voter may be in the middle of a restart.
 pub(in crate::cluster) fn are_ready_or_gone(observed: &Observed) -> bool {
     let mut voters = observed.quorum_members.iter().flat_map(|quorum| &quorum.voters);
-    voters.all(|voter| is_ready(observed, voter.broker) || is_gone(voter) || is_lost(observed, voter))
-}
-
-pub(in crate::cluster) fn is_gone(member: &ObservedMember) -> bool {
-    member.behind_millis >= GONE_MILLIS
-}
-
-pub(in crate::cluster) fn is_live(member: &ObservedMember) -> bool {
-    member.behind_millis <= LIVE_MILLIS
+    voters.all(|voter| is_ready(observed, voter.broker) || voter.is_gone() || is_lost(observed, voter))
 }
 
 /// Returns the directory with which the broker is an observer, if it has the complete metadata log.
 fn caught_up_directory(observed: &Observed, quorum: &ObservedQuorum, id: BrokerId) -> Option<String> {
     let own = observed.broker(id)?.directory_id.as_ref().filter(|_| roles::can_vote(observed, id))?;
     let follows =
-        |member: &&ObservedMember| member.broker == id && member.directory == *own && is_live(member);
+        |member: &&ObservedMember| member.broker == id && member.directory == *own && member.is_live();
     quorum.observers.iter().find(follows).map(|member| member.directory.clone())
 }

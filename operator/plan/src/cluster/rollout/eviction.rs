@@ -3,7 +3,7 @@
 use super::is_ready;
 use crate::cluster::{
     Observed, ObservedPartition, ValidatedCluster, ValidatedPool,
-    quorum::{known_voters, roles, voters::is_live},
+    quorum::{known_voters, roles},
 };
 use klamm_operator_api::Role;
 use klamm_types::BrokerId;
@@ -61,7 +61,7 @@ pub(in crate::cluster) fn check_copies(
     let (Some(quorum), Some(partitions)) = (&observed.quorum_members, &observed.partitions) else {
         return Err("the active controller does not report partitions and voters".to_owned());
     };
-    let other_voters = quorum.voters.iter().filter(|voter| voter.broker != id && is_live(voter));
+    let other_voters = quorum.voters.iter().filter(|voter| voter.broker != id && voter.is_live());
     if pool.roles.controller && other_voters.count() < COPIES_MIN {
         return Err(format!("fewer than {COPIES_MIN} other voters have the metadata log"));
     }

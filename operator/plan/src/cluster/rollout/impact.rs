@@ -18,8 +18,14 @@ pub(in crate::cluster) fn of_restart(
     if is_only(Role::Controller) && cluster.with_role(Role::Broker).all(|(_, id)| id != broker) {
         return Some("topics and leaders cannot change until the only controller is back".to_owned());
     }
+    impact_on_partitions(broker, observed.partitions.as_deref().unwrap_or_default())
+}
+
+/// Describes the partitions that cannot stay available while `broker` is down.
+#[must_use]
+pub fn impact_on_partitions(broker: BrokerId, partitions: &[ObservedPartition]) -> Option<String> {
     let left = |one: &ObservedPartition| one.in_sync.iter().filter(|id| **id != broker).count();
-    let affected = observed.partitions.iter().flatten().filter(|one| one.in_sync.contains(&broker));
+    let affected = partitions.iter().filter(|one| one.in_sync.contains(&broker));
     let (offline, others): (Vec<_>, Vec<_>) = affected.partition(|one| left(one) == 0);
     let read_only: Vec<_> = others.into_iter().filter(|one| left(one) < one.min_in_sync).collect();
     let offline =

@@ -1,6 +1,6 @@
 //! Checks whether brokers can be stopped without making partitions or the metadata quorum unavailable.
 
-use crate::cluster::{ObservedPartition, ObservedQuorum, quorum::voters::is_live};
+use crate::cluster::{ObservedPartition, ObservedQuorum};
 use klamm_metadata::decide::required_in_sync;
 use klamm_types::BrokerId;
 use std::collections::BTreeSet;
@@ -81,7 +81,7 @@ fn check_voters(stopped: &BTreeSet<BrokerId>, quorum: &ObservedQuorum) -> Option
     {
         return None;
     }
-    let stay = quorum.voters.iter().filter(|voter| is_live(voter) && !stopped.contains(&voter.broker));
+    let stay = quorum.voters.iter().filter(|voter| voter.is_live() && !stopped.contains(&voter.broker));
     let (left, needs) = (stay.count(), all / 2 + 1);
     (left < needs).then_some(Blocker::Voters { left, needs })
 }

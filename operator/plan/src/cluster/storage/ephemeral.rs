@@ -3,11 +3,7 @@
 //! The restart of such a pod deletes its data. The operator therefore restarts it only if other nodes have all of it,
 //! or if the annotation `klamm.dev/accept-data-loss` says that it may be lost.
 
-use crate::cluster::{
-    Observed, ValidatedCluster, ValidatedPool, Wait,
-    quorum::{lost_quorum, voters::is_live},
-    was_ready,
-};
+use crate::cluster::{Observed, ValidatedCluster, ValidatedPool, Wait, quorum::lost_quorum, was_ready};
 use klamm_types::BrokerId;
 
 /// The error is the event to wait for if the end of the node's pod could delete the last copy of something.
@@ -41,7 +37,7 @@ fn only_copy(id: BrokerId, observed: &Observed) -> Option<String> {
         return Some("its data".to_owned());
     };
 
-    if !quorum.voters.iter().any(|voter| voter.broker != id && is_live(voter)) {
+    if !quorum.voters.iter().any(|voter| voter.broker != id && voter.is_live()) {
         return Some("the metadata log".to_owned());
     }
 

@@ -51,6 +51,7 @@ macro_rules! table {
 // The first row that matches a name counts.
 table! {
     Cluster TICKET: BTreeMap<BrokerId, String> = "klamm.restart.ticket";
+    Cluster RESERVED_VOTES: Vec<BrokerId> = "klamm.quorum.reserved.votes";
     Cluster MINIMUM_FROM_FILE: Str = super::minimum::FROM_FILE;
     Cluster STANDBY: standby::Role = "klamm.standby.role";
     Cluster SOURCE: Str = "klamm.standby.source";

@@ -103,6 +103,7 @@ fn transactions_need_their_level_and_keep_it() {
         excess: Excess::Reject,
         has_registry: false,
         retention: RetentionDefaults::UNLIMITED,
+        redundancy: Redundancy::CONFIGURED,
     };
     let (new, id) = (topic(&unused).unwrap(), TopicId(Uuid([1; 16])));
     let used =

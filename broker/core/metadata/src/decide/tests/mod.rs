@@ -6,13 +6,15 @@ mod migration;
 mod minimum;
 mod operations;
 mod partitions;
+mod redundancy;
 mod registration;
 mod security;
 mod steps;
+mod voters;
 
 use super::*;
 use crate::{Endpoint, Image, Position, Record, Release, Resource};
-use klamm_settings::Values;
+use klamm_settings::{Settings, Values};
 use klamm_types::{BrokerEpoch, BrokerId, DirectoryId, Offset, PartitionIndex, Str, TopicId, Uuid};
 
 const DEFAULTS: TopicDefaults = TopicDefaults {
@@ -21,6 +23,7 @@ const DEFAULTS: TopicDefaults = TopicDefaults {
     excess: Excess::Reject,
     has_registry: false,
     retention: RetentionDefaults::UNLIMITED,
+    redundancy: Redundancy::CONFIGURED,
 };
 
 /// Rules of the controller on node 0, with an empty configuration file.
@@ -61,6 +64,21 @@ fn brokers(racks: &[Option<&str>]) -> Image {
         image = apply_all(&image, &unfenced.expect("it is registered"));
     }
     image
+}
+
+/// The settings of node 0, with further `lines` of its file.
+fn settings(lines: &str) -> Settings {
+    let pairs = lines.lines().filter_map(|line| line.split_once('='));
+    Settings::new([("node.id", "0"), ("log.dirs", "/data")].into_iter().chain(pairs)).expect("they are valid")
+}
+
+/// Registers a controller that has these `lines` in its file.
+fn with_controller(image: &Image, id: i32, lines: &str) -> Image {
+    let mut registration = Registration { id: BrokerId(id), ..Registration::default() };
+    registration.features.extend(broker_feature(&settings(lines)));
+    registration.features.extend(join_feature(&settings(lines)));
+
+    apply_all(image, &register_controller(image, &registration).expect("it has all features"))
 }
 
 fn wanted(name: &str, partitions: i32, replication_factor: i16) -> NewTopic {
@@ -363,6 +381,7 @@ fn automatic_topics_use_the_settings_of_the_broker() {
             excess: Excess::Reject,
             has_registry: false,
             retention: RetentionDefaults::UNLIMITED,
+            redundancy: Redundancy::CONFIGURED,
         };
         let records = create_topic(&image, load, defaults, &new, TopicId(Uuid([1; 16])));
         let image = apply_all(&image, &records.expect("it can be made"));
