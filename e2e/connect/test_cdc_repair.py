@@ -249,9 +249,11 @@ def test_a_sink_goes_on_without_its_table_of_keys_and_names_it(tmp_path, cluster
     copies = start_with_own_user(tmp_path, cluster)
     copies.run("revoke all on klamm_keys from writer", *GAP)
     copies.expect()
-    expire(cluster, copies.topic)
+
+    # The topic has the records of these rows, but an application may have taken their keys since.
     copies.run(*TRUNCATE)
     copies.wait_for_notice("klamm_keys")
+    copies.expect({1: 0, 2: 0, 3: 0, 4: 0})
 
 
 @long

@@ -14,7 +14,6 @@ from urllib.parse import urlencode
 import pytest
 from cdc.connectors import JSON, connector, wait_until_healthy
 from cdc.databases import start_database
-from confluent_kafka import TopicPartition
 from harness import Worker, eventually, http, klamm, ports
 from replication.replicas import DatabaseCopy, LakeTable
 from replication.sources import Debezium
@@ -162,18 +161,13 @@ def test_a_row_of_an_application_needs_consent_in_the_console(tmp_path, cluster,
 
 
 @pytest.mark.long
-def test_rows_whose_writer_has_expired_need_consent_in_a_table_of_the_user(tmp_path, cluster, shop):
+def test_rows_need_consent_in_a_table_of_the_user_without_klamm_keys(tmp_path, cluster, shop):
     shop.database.query(f"create table {shop.jdbc.name} (like orders including all)")
     shop.jdbc.connector |= {"auto.create": False, "auto.evolve": False}
     shop.copies = [shop.jdbc]
     worker = shop.start(tmp_path / "worker", cluster)
     shop.change_silently("delete from orders where id = 1")
-    assert "--delete-in" not in connect(worker, "resync", "source", "orders")
-
     shop.database.query(f"insert into {shop.jdbc.name} values (777, 0)")
-    admin = cluster.admin()
-    for deletion in admin.delete_records([TopicPartition(TOPIC, 0, 1)]).values():
-        deletion.result(60)
     assert "only with --delete-in" in connect(worker, "resync", "source", "orders")
 
     assert "nothing shows that this source wrote" in connect(worker, "resync", "source", "orders", "--execute", code=1)

@@ -261,7 +261,8 @@ impl<'a> Census<'a> {
 
     /// In a table that others are known to write to, not even consent makes an unknown row the source's.
     fn author_of(&self, row: &StoredRow) -> Author {
-        // The record's row may have gone in a `TRUNCATE`, and another writer has the key now. Claims would show that.
+        // A record is no proof: a repair may have deleted its row, and another writer has the key now. In a copy without
+        // claims, it only makes the row one that consent can delete.
         let has_record =
             self.scope.claims != ClaimStore::Open && self.history.has_written(Author::Source, &row.id);
 
@@ -270,12 +271,12 @@ impl<'a> Census<'a> {
         } else if self.is_former(row) {
             Author::Former
         } else if row.writer.is_some()
-            || has_record
+            || (has_record && self.scope.claims == ClaimStore::Needless)
             || row.key_hashes.iter().any(|hash| self.claimed.contains(hash))
             || Bug::ClaimAllRows.is_active()
         {
             Author::Source
-        } else if self.is_shared {
+        } else if self.is_shared && !has_record {
             Author::Other
         } else {
             Author::Unknown

@@ -367,7 +367,7 @@ fn scope() -> Scope {
         writer: None,
         former_writers: BTreeSet::new(),
         doubts: Vec::new(),
-        claims: ClaimStore::Missing,
+        claims: ClaimStore::Needless,
         may_lack_claims: false,
         may_be_empty: false,
         rows_max: 1000,
@@ -570,7 +570,8 @@ async fn a_repair_deletes_unasked_only_what_the_log_explains() {
 
     // The causes, whether the table is empty, the topic has expired and the rows have claims, and what the repair does.
     for (kinds, is_empty, has_expired, has_claims, expected) in [
-        (&[Removal][..], true, false, false, "deletes"),
+        (&[Removal][..], true, false, true, "deletes"),
+        (&[Removal], false, false, false, "writes"),
         (&[Gap], false, true, true, "writes, deletes"),
         (&[Gap], false, true, false, "writes"),
         (&[Gap], true, false, true, ""),
