@@ -72,7 +72,7 @@ class Shop:
         return Brokers(self.folder / name, self.programs, self.store.variables, bucket, settings).start()
 
     def admit_clients(self, brokers: Brokers) -> None:
-        """Sets all that a standby does not copy."""
+        """The user, its ACLs, and the settings of the share group."""
         brokers.set_password(self.password)
         resources = ["--topic", "*", "--group", "*", "--transactional-id", "book"]
         brokers.insist("acls", "add", "--allow-principal", USER, "--operation", "All", *resources)

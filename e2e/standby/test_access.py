@@ -53,10 +53,22 @@ def test_access_follows_there_and_back(tmp_path):
     east.set_password("shop", "third")
     west.add_user("late", READS_ORDERS)
     preview = command(west, "rejoin", "--to", east.secure, "--execute", "--force")
-    assert [("User:late" in text) for text in preview["lost_access"]] == [True, True]
+    assert sorted(re.search(r"User:(\w+)", text)[1] for text in preview["lost_access"]) == ["late", "late", "shop"]
 
     eventually("the password comes back", lambda: west.admits("shop", "orders", "third"))
     assert west.admits("own", "orders") and not west.admits("late", "orders")
+
+
+def test_a_drill_leaves_the_access_of_the_standby_alone(tmp_path):
+    west, east = sites(tmp_path)
+    east.add_user("own", READS_ORDERS)
+    east.run("users", "delete", "leaver")
+
+    command(east, "failover", "--execute", "--force")
+    assert command(east, "rejoin", "--execute")["lost_access"] == []
+    west.set_password("shop", "second")
+    eventually("the copies follow again", lambda: east.admits("shop", "orders", "second"))
+    assert east.admits("own", "orders") and not east.admits("leaver", "orders")
 
 
 def test_open_grants_and_passwords_need_their_own_consent(tmp_path):

@@ -93,9 +93,7 @@ impl Supervisor {
         let mut new_patterns = Vec::from_iter(patterns.iter().filter(|pattern| !stored.contains(pattern)));
         let has_copy =
             |pattern: &TopicPattern| Mirror::all(image).any(|(topic, _)| pattern.matches(&topic.name));
-        if let Some(name) =
-            new_patterns.iter().find(|pattern| pattern.prefix().is_none() && !has_copy(pattern))
-        {
+        if let Some(name) = new_patterns.iter().find(|pattern| !has_copy(pattern)) {
             return Err(refused(format!("this cluster has no copy of a topic {name}")));
         }
         new_patterns.retain(|_| !role.is_promoted);
@@ -258,7 +256,11 @@ impl Supervisor {
     /// # Errors
     /// `POLICY_VIOLATION` during a promotion, and after that of some topics.
     pub fn demote(&mut self, image: &Image, layers: Layers<'_>, random: u64) -> Result<Change, Refused> {
-        let mut records = Self::become_standby(image, layers, random);
+        let mut records = Vec::new();
+        if !Role::is_standby(image) {
+            records.extend(Role::begin(image, random));
+            records.extend(access::hand_over(image, layers, false));
+        }
 
         for topic in image.topics().filter(|topic| !self.selection.excludes(&topic.name)) {
             match Mirror::of(image, &topic.name).map(|mirror| mirror.stage) {
@@ -286,13 +288,5 @@ impl Supervisor {
             image.brokers().filter(|one| !one.fenced && !self.informed_brokers.contains(&one.id));
         let waits_for = uninformed.map(|one| format!("broker {} does not refuse producers yet", one.id));
         Ok(Change::new(records, waits_for.collect()))
-    }
-
-    /// The other cluster has got this one's access, and decides about it from now on.
-    pub(crate) fn become_standby(image: &Image, layers: Layers<'_>, random: u64) -> Vec<Record> {
-        if Role::is_standby(image) {
-            return Vec::new();
-        }
-        [Role::begin(image, random), access::hand_over(image, layers)].concat()
     }
 }

@@ -10,7 +10,7 @@
 //! A frozen log does not change, so each step can be decided again from the reports of its leaders.
 
 use crate::{
-    Listing, PartitionReport, SourceAccess, Standing, Supervisor,
+    Listing, PartitionReport, SourceAccess, Standing, Supervisor, access,
     commands::refused,
     forks::{Branches, Divergence, lacks_input},
     mutants,
@@ -43,6 +43,12 @@ pub struct RejoinRequest<'a> {
 
 fn name_of_cut(topic: &Topic, rejoin: u64) -> Str {
     CutTopic { origin: &topic.name, rejoin }.to_string().into()
+}
+
+/// Returns true if the source was promoted from this cluster, so that it has got its access. After a drill it was not.
+fn was_followed(image: &Image, listing: &Listing) -> bool {
+    let branches = |topic: &Topic| Branches::of(image, topic, listing.topics.get(&topic.name)?);
+    image.topics().any(|topic| branches(topic).is_some_and(|branches| branches.is_parent))
 }
 
 impl Supervisor {
@@ -116,7 +122,11 @@ impl Supervisor {
         Ok(RejoinPreview {
             source: request.address.to_string(),
             topics: self.diverged(image, request.listing)?.into_iter().map(describe).collect(),
-            lost_access: access.lost_in_rejoin(image, request.layers),
+            lost_access: if was_followed(image, request.listing) {
+                access.lost_in_rejoin(image, request.layers)
+            } else {
+                Vec::new()
+            },
         })
     }
 
@@ -133,7 +143,10 @@ impl Supervisor {
         let source_cluster = &request.listing.cluster;
         let diverged = self.diverged(image, request.listing)?;
 
-        let mut records = Self::become_standby(image, request.layers, random);
+        let mut records = if Role::is_standby(image) { Vec::new() } else { Role::begin(image, random) };
+        if was_followed(image, request.listing) {
+            records.extend(access::hand_over(image, request.layers, true));
+        }
         records.push(Role { is_promoted: false, source_cluster: source_cluster.clone() }.record());
         let configured = request.layers.read(keys::KLAMM_STANDBY_BOOTSTRAP_SERVERS).unwrap_or_default();
         records.extend(SourceAddress::records(&request.address, &configured));

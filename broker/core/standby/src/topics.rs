@@ -4,7 +4,7 @@ use crate::{Listing, SourceSetting, SourceTopic, Standing, Supervisor, forks::Br
 use klamm_metadata::{
     Image, Record, Resource, Topic,
     decide::{
-        Excess, Load, NewPartitions, NewTopic, Refused, TopicDefaults, apply, create_partitions,
+        Excess, Load, NewPartitions, NewTopic, Redundancy, Refused, TopicDefaults, apply, create_partitions,
         create_topic,
         standby::{Mirror, Role, Stage, copy_settings, extend_lineage, is_copied_setting},
     },
@@ -48,6 +48,7 @@ impl Supervisor {
         image: &Image,
         listing: &Arc<Listing>,
         layers: Layers<'_>,
+        redundancy: Redundancy,
         mut new_id: impl FnMut() -> TopicId,
         now: Wall,
     ) -> (Vec<Record>, bool) {
@@ -75,7 +76,7 @@ impl Supervisor {
 
         // The standby of a demoted cluster keeps the copies of deleted topics, which must not come back this way.
         let awaits_promotion = listing.is_standby && !demoted.is_empty();
-        let mut draft = Draft::new(image, layers, records);
+        let mut draft = Draft { redundancy, ..Draft::new(image, layers, records) };
 
         for (name, theirs) in &listing.topics {
             let fresh = Mirror {
@@ -139,6 +140,7 @@ pub(crate) struct Draft<'a> {
     pub load: Load,
     pub layers: Layers<'a>,
     pub records: Vec<Record>,
+    redundancy: Redundancy,
 }
 
 /// The settings that were not copied. `None` if the settings were not read.
@@ -147,7 +149,13 @@ type Skipped = Option<Vec<String>>;
 impl<'a> Draft<'a> {
     /// Nothing that is added may depend on the first `records`.
     pub(crate) fn new(image: &Image, layers: Layers<'a>, records: Vec<Record>) -> Self {
-        Self { image: image.clone(), load: Load::of(image), layers, records }
+        Self {
+            image: image.clone(),
+            load: Load::of(image),
+            layers,
+            records,
+            redundancy: Redundancy::CONFIGURED,
+        }
     }
 
     pub(crate) fn is_full(&self) -> bool {
@@ -173,13 +181,17 @@ impl<'a> Draft<'a> {
             return Err(Refused::new(ErrorCode::TopicAuthorizationFailed, text));
         }
 
-        let defaults = TopicDefaults { excess: Excess::Reduce, ..TopicDefaults::of(self.layers) };
+        let defaults = TopicDefaults {
+            excess: Excess::Reduce,
+            redundancy: self.redundancy,
+            ..TopicDefaults::of(self.layers)
+        };
         let new = NewTopic {
             name: name.clone(),
             partitions: i32::try_from(theirs.partitions).unwrap_or(i32::MAX),
             replication_factor: i16::try_from(theirs.replicas)
                 .unwrap_or(i16::MAX)
-                .max(defaults.replication_factor),
+                .max(self.redundancy.factor().unwrap_or(defaults.replication_factor)),
             ..NewTopic::default()
         };
         let created = create_topic(&self.image, &mut self.load, defaults, &new, id)?;

@@ -10,7 +10,7 @@ use crate::{group::Groups, state::Broker};
 use klamm_broker_controller::{Decision, NotController, random_id};
 use klamm_metadata::{
     Image,
-    decide::{CONSUMER_OFFSETS, Extent, Protection, standby::Role},
+    decide::{CONSUMER_OFFSETS, Extent, Protection, Redundancy, standby::Role},
 };
 use klamm_private::{Failure, Outcome};
 use klamm_protocol::{ErrorCode, Refused};
@@ -161,13 +161,15 @@ pub(super) async fn inherit_protection(broker: &Arc<Broker>, client: &Cluster) -
 /// Returns true if there is more to do.
 async fn copy_topics(broker: &Arc<Broker>, listing: Arc<Listing>) -> Result<bool, NotController> {
     let shared = Arc::clone(broker);
+    let voters: Vec<_> = broker.controller.quorum().voters().iter().map(|voter| voter.key.id).collect();
     let decide = move |image: &Image| {
         let node = &shared.node;
         let layers = image.layers(node.id, node.settings.values());
         let new_id = || TopicId(random_id(&node.world));
+        let redundancy = Redundancy::of(image, &node.settings, &voters);
 
         let (records, answer) =
-            supervisor(&shared).copy_topics(image, &listing, layers, new_id, now(&shared).wall);
+            supervisor(&shared).copy_topics(image, &listing, layers, redundancy, new_id, now(&shared).wall);
         Decision { records, answer }
     };
     broker.controller.decide(decide).await

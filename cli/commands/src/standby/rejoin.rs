@@ -58,7 +58,10 @@ pub async fn run(arguments: &Arguments, format: Format) -> anyhow::Result<()> {
     let clients = active_clients(&cluster, before.role == StandbyRole::Standby).await;
     let clients =
         clients.unwrap_or_else(|error| vec![format!("it is unknown whether there are others: {error:#}")]);
-    let effects = Vec::from_iter(preview.topics.iter().filter_map(|topic| effect(topic, &tails)));
+    let mut effects = Vec::from_iter(preview.topics.iter().filter_map(|topic| effect(topic, &tails)));
+    effects.extend(before.promoted_patterns.iter().map(|pattern| {
+        format!("{pattern} stays promoted; to return it, fail over the whole cluster, and then rejoin")
+    }));
 
     let mut report = json!({
         "source": preview.source,
@@ -70,7 +73,7 @@ pub async fn run(arguments: &Arguments, format: Format) -> anyhow::Result<()> {
     if format != Format::Json {
         print_tails(&tails, format)?;
         print_list("Whole topics", &effects)?;
-        print_list("Access that the source lacks, and that is deleted", &preview.lost_access)?;
+        print_list("Access that is deleted, or replaced by the source's", &preview.lost_access)?;
         print_list("Active clients", &clients)?;
     }
 
@@ -88,13 +91,23 @@ pub async fn run(arguments: &Arguments, format: Format) -> anyhow::Result<()> {
         escape(&clients[0])
     );
 
-    let to = Some(Str::from(preview.source.as_str()));
+    let (to, topics) = (Some(Str::from(preview.source.as_str())), cluster.metadata(None).await?.topics);
     ask(&cluster, &ChangeStandby { to, is_forced: arguments.force, ..StandbyAction::Rejoin.into() }).await?;
     let mut saved = await_following(&cluster, &preview.source, arguments.wait).await?;
     saved.retain(|topic| !before.cut_topics.contains(topic));
 
+    // The preview does not know the reasons that only the frozen logs show.
+    let left = BTreeSet::from_iter(cluster.metadata(None).await?.topics.iter().map(|topic| topic.id));
+    let deleted =
+        BTreeSet::from_iter(topics.iter().filter(|one| !left.contains(&one.id)).map(|one| &*one.name));
+    let unforeseen =
+        preview.topics.iter().filter(|one| deleted.contains(&*one.name) && effect(one, &tails).is_none());
+    let recopied = Vec::from_iter(unforeseen.map(|topic| topic.name.clone()));
+
     report["cut_topics"] = json!(saved);
+    report["also_copied_again"] = json!(recopied);
     if format != Format::Json {
+        print_list("Copied again, because they have deleted or tiered records that they need", &recopied)?;
         print_list("The records are in these topics, until you delete them", &saved)?;
     }
     output::done(format, format!("this cluster follows {source}"), &report)
@@ -118,7 +131,7 @@ async fn read_tails(cluster: &Cluster, preview: &RejoinPreview) -> anyhow::Resul
 
 fn print_tails(tails: &[Tail], format: Format) -> anyhow::Result<()> {
     if tails.is_empty() {
-        return output::line("The source has all records of this cluster.");
+        return output::line("No record has to be cut.");
     }
 
     let row =

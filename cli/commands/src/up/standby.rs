@@ -26,7 +26,7 @@ pub struct Options {
     #[arg(long, env = "KLAMM_UP_STANDBY_OF", value_name = "HOST:PORT")]
     #[serde(default)]
     standby_of: Option<String>,
-    /// A client.properties with the TLS and SASL settings for that cluster
+    /// A client.properties with the TLS and SASL settings for that cluster, or for that of `klamm standby rejoin`
     #[arg(long, env = "KLAMM_UP_STANDBY_CONFIG", value_name = "FILE")]
     #[serde(default)]
     standby_config: Option<PathBuf>,
@@ -75,11 +75,7 @@ impl Source {
     }
 
     fn add_to(&self, spec: &mut ClusterSpec, standby: Standby) {
-        if standby == Standby::default() {
-            return;
-        }
-
-        spec.standby = Some(standby);
+        spec.standby = Some(standby).filter(|standby| *standby != Standby::default());
         if let Some(path) = &self.client_properties {
             let name = keys::KLAMM_STANDBY_CLIENT_PROPERTIES_FILE.name.to_owned();
             spec.config.get_or_insert_default().0.insert(name, path.display().to_string().into());
@@ -115,10 +111,6 @@ pub async fn is_standby(deployment: &Deployment) -> anyhow::Result<bool> {
 /// A worker prefers its file to the topic. But once the topic has another fork than at the last call, it has followed
 /// another cluster, and the file is older than what that one has done.
 pub async fn set_offsets_aside(deployment: &Deployment, worker: &str) -> anyhow::Result<()> {
-    if deployment.wanted.manifest.cluster.spec.standby.is_none() {
-        return Ok(());
-    }
-
     let lineages = deployment.client()?.call(None, &Lineages(vec![OFFSETS_TOPIC.into()])).await?;
     let settings = lineages.iter().flat_map(|topics| topics.values()).flat_map(|topic| &topic.settings);
     let lineage = Lineage::decode(settings.map(|(key, value)| (key.as_str(), value.as_str())));

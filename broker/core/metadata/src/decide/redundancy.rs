@@ -73,7 +73,8 @@ impl Redundancy {
     }
 
     /// The replication factor of a topic that asks for none.
-    pub(super) fn factor(self) -> Option<i16> {
+    #[must_use]
+    pub fn factor(self) -> Option<i16> {
         self.chooses_factor.then_some(self.brokers.clamp(1, DEFAULT_REPLICAS) as i16)
     }
 

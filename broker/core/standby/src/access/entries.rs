@@ -26,6 +26,10 @@ pub enum AccessKind {
     GroupSettings,
 }
 
+impl AccessKind {
+    pub(super) const ALL: [Self; 4] = [Self::Acls, Self::Passwords, Self::Quotas, Self::GroupSettings];
+}
+
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum AccessKey {
     Acl(Acl),

@@ -6,7 +6,9 @@
 //!    fingerprint, and stays away.
 //! 3. Nothing is copied for this cluster's super users, for its administrators and nodes, and for the users of
 //!    `klamm.standby.own.users`. No copy takes the cluster away from them.
-//! 4. A former primary takes all its other entries for copies.
+//! 4. A former primary takes the entries for copies that the source has too. In a rejoin, whose preview lists them, it
+//!    also gives up those that differ. It keeps Denies, which may protect records that are cut, and open grants, which
+//!    the source may never have got. A cluster that returns from a drill gives up nothing.
 
 mod entries;
 #[cfg(test)]
@@ -20,7 +22,7 @@ use klamm_metadata::{
     Image, Record,
     decide::standby::{CopiedAccess, Role, TopicPattern},
 };
-use klamm_security::acl::{Acl, Operation, Permission, ResourceType, WILDCARD_PRINCIPAL};
+use klamm_security::acl::{Acl, Operation, Permission, ResourceType, WILDCARD, WILDCARD_PRINCIPAL};
 use klamm_settings::{Layers, broker_def, elements, keys};
 use klamm_types::{Mono, Str, Uuid};
 use std::collections::{BTreeMap, BTreeSet};
@@ -65,6 +67,8 @@ struct Own {
     copied: CopiedAccess,
     /// The principals of step 3.
     guarded: BTreeSet<String>,
+    /// Those of them that only an ACL makes administrators. The source may have dismissed them.
+    administrators: BTreeSet<String>,
     /// Everybody may use the cluster only as long as it has no ACL.
     is_open_cluster: bool,
     copies_open_acls: bool,
@@ -82,15 +86,18 @@ impl Own {
         let own = entries.iter().filter(|(key, value)| !copied.0.contains(&key.fingerprint(value)));
         let on_cluster =
             Vec::from_iter(own.filter_map(|(key, _)| key.acl()).filter(|acl| is_on_cluster(acl)));
-        for acl in on_cluster.iter().filter(|acl| acl.permission == Permission::Allow) {
-            if matches!(acl.operation, Operation::All | Operation::Alter | Operation::ClusterAction) {
-                guarded.insert(acl.principal.to_string());
-            }
-        }
+        let allowed = |operations: &[Operation]| {
+            let acls = on_cluster.iter().filter(|acl| acl.permission == Permission::Allow);
+            let acls = acls.filter(|acl| operations.contains(&acl.operation));
+            BTreeSet::from_iter(acls.map(|acl| acl.principal.to_string()))
+        };
+        guarded.extend(allowed(&[Operation::ClusterAction]));
+        let administrators = &allowed(&[Operation::All, Operation::Alter]) - &guarded;
+        guarded.extend(administrators.iter().cloned());
 
         let is_open_cluster = on_cluster.is_empty() && layers.read(keys::ALLOW_EVERYONE_IF_NO_ACL_FOUND);
         let copies_open_acls = layers.read(keys::KLAMM_STANDBY_COPY_OPEN_ACLS);
-        Self { entries, copied, guarded, is_open_cluster, copies_open_acls }
+        Self { entries, copied, guarded, administrators, is_open_cluster, copies_open_acls }
     }
 
     fn is_guarded(&self, key: &AccessKey) -> bool {
@@ -99,6 +106,12 @@ impl Own {
 
     fn unguarded(&self) -> impl Iterator<Item = (&AccessKey, &AccessValue)> {
         self.entries.iter().filter(|(key, _)| !self.is_guarded(key))
+    }
+
+    fn given_up_in_rejoin(&self) -> impl Iterator<Item = (&AccessKey, &AccessValue)> {
+        let is_kept =
+            |key: &AccessKey| is_deny(key) || key.acl().and_then(|acl| self.objection(acl)).is_some();
+        self.unguarded().filter(move |(key, _)| !is_kept(key))
     }
 
     /// The reason why this cluster does not take an ACL.
@@ -118,47 +131,73 @@ fn is_on_cluster(acl: &Acl) -> bool {
     acl.pattern.resource_type == ResourceType::Cluster
 }
 
-/// Step 4.
-pub(crate) fn hand_over(image: &Image, layers: Layers<'_>) -> Vec<Record> {
-    let own = Own::of(image, layers);
-    CopiedAccess(own.unguarded().map(|(key, value)| key.fingerprint(value)).collect()).records(image)
+/// Stands among the fingerprints until the source has shown the entries of this kind to a former primary.
+fn unmatched(kind: AccessKind) -> u64 {
+    kind as u64
 }
 
-/// What the teams that have moved here may need, although the source deletes it.
+/// Step 4. `gives_up` is true in the rejoin of a cluster that the source has followed.
+pub(crate) fn hand_over(image: &Image, layers: Layers<'_>, gives_up: bool) -> Vec<Record> {
+    let own = Own::of(image, layers);
+    let mut copied = own.copied.clone();
+
+    copied.0.extend(AccessKind::ALL.map(unmatched));
+    if gives_up {
+        copied.0.extend(own.given_up_in_rejoin().map(|(key, value)| key.fingerprint(value)));
+    }
+    copied.records(image)
+}
+
+/// What the teams that have moved here may need, although the source takes it away.
 struct Needs {
     patterns: Vec<TopicPattern>,
-    /// Those with an ACL for one of the patterns. `None` without any such ACL, because then each user may need them.
+    /// `None` if a pattern has no ACL, because then each user may need it.
     principals: Option<BTreeSet<String>>,
 }
 
 impl Needs {
     fn of(image: &Image, own: &Own) -> Self {
         let patterns = Vec::from_iter(TopicPattern::promoted(image));
-        let acls = own.entries.keys().filter_map(AccessKey::acl);
-        let acls = acls.filter(|acl| patterns.iter().any(|pattern| pattern.overlaps(&acl.pattern)));
 
-        let principals = BTreeSet::from_iter(acls.map(|acl| acl.principal.to_string()));
-        Self { patterns, principals: Some(principals).filter(|all| !all.is_empty()) }
+        // A grant for all topics makes nobody a member of a team that has grants of its own.
+        let team = |pattern: &TopicPattern| {
+            let acls = own.entries.keys().filter_map(AccessKey::acl);
+            let acls =
+                acls.filter(|acl| acl.permission == Permission::Allow && pattern.overlaps(&acl.pattern));
+            let (general, particular): (Vec<_>, Vec<_>) = acls.partition(|acl| acl.pattern.name == WILDCARD);
+
+            let acls = if particular.is_empty() { general } else { particular };
+            (!acls.is_empty()).then(|| Vec::from_iter(acls.iter().map(|acl| acl.principal.to_string())))
+        };
+        let teams: Option<Vec<_>> = patterns.iter().map(team).collect();
+        Self { principals: teams.map(|teams| teams.into_iter().flatten().collect()), patterns }
     }
 
     fn includes(&self, key: &AccessKey) -> bool {
-        match key.acl().filter(|acl| acl.pattern.resource_type == ResourceType::Topic) {
-            _ if self.patterns.is_empty() => false,
-            Some(acl) => self.patterns.iter().any(|pattern| pattern.overlaps(&acl.pattern)),
-            None => self.principals.as_ref().zip(key.principal()).is_none_or(|(all, own)| all.contains(&own)),
-        }
+        let topics = key.acl().filter(|acl| acl.pattern.resource_type == ResourceType::Topic);
+        let is_in_team =
+            |(all, one): (&BTreeSet<String>, String)| one == WILDCARD_PRINCIPAL || all.contains(&one);
+
+        self.patterns.iter().any(|pattern| topics.is_none_or(|acl| pattern.overlaps(&acl.pattern)))
+            && self.principals.as_ref().zip(key.principal()).is_none_or(is_in_team)
+    }
+
+    /// Returns true if the source's value, or its lack, could lock out a team.
+    fn excludes(&self, key: &AccessKey, theirs: Option<&AccessValue>) -> bool {
+        let is_known_user = self.principals.is_some() && key.principal().is_some();
+        self.includes(key) && (theirs.is_none() || is_deny(key) || (is_known_user && key.acl().is_none()))
     }
 }
 
 impl SourceAccess {
     pub(crate) fn lost_in_rejoin(&self, image: &Image, layers: Layers<'_>) -> Vec<String> {
         let own = Own::of(image, layers);
-        let is_lost = |key: &&AccessKey| {
-            !Role::is_standby(image)
-                && self.complete.contains(&key.kind())
-                && !self.entries.contains_key(*key)
-        };
-        own.unguarded().map(|(key, _)| key).filter(is_lost).map(AccessKey::to_string).collect()
+        let lost = own.given_up_in_rejoin().filter(|(key, value)| self.differs(key, value));
+        lost.map(|(key, _)| key.to_string()).collect()
+    }
+
+    fn differs(&self, key: &AccessKey, value: &AccessValue) -> bool {
+        self.complete.contains(&key.kind()) && self.entries.get(key) != Some(value)
     }
 
     /// Returns the entries to write or remove, and the fingerprints that stay if none of that happens.
@@ -171,13 +210,17 @@ impl SourceAccess {
         let mut changes = Vec::new();
         let mut copied = CopiedAccess::default();
 
+        let unread = AccessKind::ALL.into_iter().filter(|kind| !self.complete.contains(kind));
+        copied.0.extend(unread.map(unmatched).filter(|mark| own.copied.0.contains(mark)));
+
         for (key, value) in own.unguarded() {
             let fingerprint = key.fingerprint(value);
-            let is_copy = own.copied.0.contains(&fingerprint);
             let theirs = self.entries.get(key);
+            let is_copy = own.copied.0.contains(&fingerprint)
+                || (theirs == Some(value) && own.copied.0.contains(&unmatched(key.kind())));
 
-            if self.complete.contains(&key.kind()) && theirs != Some(value) {
-                if !is_copy || (theirs.is_none() && needs.includes(key)) {
+            if self.differs(key, value) {
+                if !is_copy || needs.excludes(key, theirs) {
                     let relation = if theirs.is_some() { "was set here" } else { "is only here" };
                     found.own.push(format!("{key} {relation}"));
                     continue;
@@ -194,6 +237,10 @@ impl SourceAccess {
             if own.copied.0.contains(&fingerprint) {
                 copied.0.insert(fingerprint);
                 found.own.push(format!("{key} was deleted here"));
+            } else if is_deny(key) && needs.excludes(key, Some(value)) {
+                found.own.push(format!(
+                    "{key} is not copied, because it could lock out a team that has moved here"
+                ));
             } else if let Some(reason) = key.acl().and_then(|acl| own.objection(acl)) {
                 found.differences.push(format!("{key} is not copied, because {reason}"));
             } else {
@@ -204,6 +251,22 @@ impl SourceAccess {
         // One decision may not hold them all. So those go first that take access away.
         changes.sort_by_key(|(key, value)| is_deny(key) != value.is_some());
         (changes, copied)
+    }
+
+    /// Nothing deletes them, so a promotion would give a dismissed administrator the production cluster.
+    fn compare_administrators(&self, own: &Own, found: &mut Comparison) {
+        for (key, _) in own.entries.iter().filter(|(key, value)| self.differs(key, value)) {
+            let Some(principal) = key.principal().filter(|one| own.administrators.contains(one)) else {
+                continue;
+            };
+            if key.acl().is_some_and(is_on_cluster) {
+                found.differences.push(format!(
+                    "{key} is only here: delete the access of {principal}, or list it in klamm.standby.own.users"
+                ));
+            } else {
+                found.own.push(format!("{key} differs, and stays because {principal} is an administrator"));
+            }
+        }
     }
 
     fn compare_users_and_defaults(&self, own: &Own, layers: Layers<'_>, found: &mut Comparison) {
@@ -245,6 +308,7 @@ impl Supervisor {
         let mut found =
             Comparison { began: theirs.began, differences: theirs.refusals.clone(), ..Comparison::default() };
         theirs.compare_users_and_defaults(&own, layers, &mut found);
+        theirs.compare_administrators(&own, &mut found);
         let (changes, mut copied) = theirs.compare(&own, &Needs::of(image, &own), &mut found);
 
         let acl_ids = image.security().acls().iter().map(|(id, acl)| (&**acl, *id)).collect();

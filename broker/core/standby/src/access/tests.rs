@@ -69,6 +69,11 @@ impl Standby {
         assert_eq!(entries_of(&self.image), expected.iter().map(entry).collect());
     }
 
+    fn hand_over(&mut self, gives_up: bool) {
+        let layers = self.image.layers(klamm_types::BrokerId(1), &self.file);
+        self.apply(&hand_over(&self.image, layers, gives_up));
+    }
+
     fn differences(&self) -> usize {
         self.supervisor.differences().len()
     }
@@ -108,7 +113,7 @@ fn nothing_locks_out_the_own_users() {
     let settings = [("super.users", "User:root;User:node"), ("klamm.standby.own.users", "managed")];
     let mut standby = Standby::new(&settings, &["admin"]);
     standby.check(Some(&["-admin", "-admin a", "-*", "-node", "managed a", "other"]), &["admin", "other"]);
-    assert_eq!(standby.differences(), 1);
+    assert_eq!(standby.differences(), 2, "the Deny for all, and the administrator that the source lacks");
 
     let mut open = Standby::new(&[("allow.everyone.if.no.acl.found", "true")], &[]);
     open.check(Some(&["other", "other a"]), &["other a"]);
@@ -121,13 +126,36 @@ fn a_promoted_pattern_keeps_what_it_needs() {
     standby.check(Some(&all), &all);
 
     standby.apply(&[TopicPattern::parse("shop.*").unwrap().record()]);
-    standby.check(Some(&[]), &["shop shop.a", "reader *"]);
+    standby.check(Some(&["-* shop.a", "-shop *", "-stranger *"]), &["shop shop.a", "-stranger *"]);
 }
 
 #[test]
-fn a_former_primary_follows_with_all_but_its_administrators() {
-    let mut standby = Standby::new(&[], &["admin", "admin a", "leaver a", "ann a"]);
-    let records = hand_over(&standby.image, standby.image.layers(klamm_types::BrokerId(1), &standby.file));
-    standby.apply(&records);
-    standby.check(Some(&["ann a"]), &["admin", "admin a", "ann a"]);
+fn a_promoted_pattern_without_grants_of_its_own_keeps_those_for_all_topics() {
+    let mut standby = Standby::new(&[], &[]);
+    standby.check(Some(&["reader *", "stranger other"]), &["reader *", "stranger other"]);
+
+    standby.apply(&[TopicPattern::parse("shop.*").unwrap().record()]);
+    standby.check(Some(&[]), &["reader *"]);
+}
+
+#[test]
+fn a_rejoin_keeps_administrators_denies_and_open_grants() {
+    let kept = ["admin", "admin a", "-eve cut", "* public"];
+    let mut standby = Standby::new(&[], &[&kept[..], &["leaver a", "-ann b"]].concat());
+    standby.hand_over(true);
+    standby.check(Some(&["-ann b"]), &[&kept[..], &["-ann b"]].concat());
+
+    standby.check(Some(&[]), &kept);
+    assert_eq!(standby.differences(), 1, "the source has dismissed the administrator");
+}
+
+#[test]
+fn a_demoted_cluster_follows_only_with_what_the_source_has_got() {
+    let mut standby = Standby::new(&[], &["never a", "ann a"]);
+    standby.hand_over(false);
+    standby.check(None, &["never a", "ann a"]);
+    standby.check(Some(&["ann a"]), &["never a", "ann a"]);
+
+    standby.check(Some(&["never a"]), &["never a"]);
+    standby.check(Some(&[]), &["never a"]);
 }
