@@ -85,7 +85,7 @@ async fn last_copy_is_away(simulation: Simulation) -> Result<(), Violation> {
     leader.host.kill();
     victim.host.restart();
     behind.host.restart();
-    simulation.sleep(GONE).await;
+    simulation.sleep(SETTLE).await;
 
     leader.host.restart();
     require_recovery(&setup, &invariants).await
@@ -98,7 +98,7 @@ async fn majority_returns_empty(simulation: Simulation) -> Result<(), Violation>
 
     setup.others(survivor).into_iter().for_each(replace_disk);
     setup.others(survivor).into_iter().for_each(|node| node.host.restart());
-    simulation.sleep(GONE).await;
+    simulation.sleep(SETTLE).await;
 
     require(count_voters(survivor) == 3 && !has_active_controller(&setup), "a minority has formed a quorum")?;
     invariants.result()
