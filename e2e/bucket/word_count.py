@@ -12,7 +12,8 @@ from harness.processes import Process
 def start_count(cluster, state=None, settings_file=None):
     jars = install.maven("kafka-streams-4.3.1", "org.slf4j:slf4j-simple:1.7.36", "org.apache.kafka:kafka-streams:4.3.1")
     java = ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xmx256m", "-cp", f"{jars}/*"]
-    arguments = [cluster.bootstrap, state or cluster.folder / "state", len(cluster.nodes), *filter(None, [settings_file])]
+    arguments = [cluster.bootstrap, state or cluster.folder / "state", len(cluster.nodes)]
+    arguments += [settings_file] if settings_file else []
     return Process([*java, Path(__file__).with_name("Count.java"), *arguments], cluster.folder / "count.log").start()
 
 

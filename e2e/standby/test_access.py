@@ -128,7 +128,10 @@ IAM = "software.amazon.msk.auth.iam"
     "settings",
     [
         {"sasl.mechanism": "AWS_MSK_IAM", "sasl.jaas.config": f"{IAM}.IAMLoginModule required;"},
-        {"sasl.mechanism": "OAUTHBEARER", "sasl.login.callback.handler.class": f"{IAM}.IAMOAuthBearerLoginCallbackHandler"},
+        {
+            "sasl.mechanism": "OAUTHBEARER",
+            "sasl.login.callback.handler.class": f"{IAM}.IAMOAuthBearerLoginCallbackHandler",
+        },
     ],
     ids=["AWS_MSK_IAM", "OAUTHBEARER"],
 )

@@ -86,7 +86,7 @@ def test_failover_rejoin_and_switch_back(tmp_path):
 
     with running(write, west):
         applications = Applications(west, checkpoints)
-        applications.flink.wait_until("a checkpoint is on the standby", lambda: commits(east, "flink") and shipped(east))
+        applications.flink.wait_until("a checkpoint is copied", lambda: commits(east, "flink") and shipped(east))
         applications.streams.wait_until("Streams has offsets on the standby", lambda: commits(east, "count"))
 
         def is_open():

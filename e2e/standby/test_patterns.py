@@ -32,7 +32,8 @@ def test_a_promoted_pattern_is_its_teams(source, tmp_path):
     assert refusal(standby, "shop.orders") == KafkaError.POLICY_VIOLATION
     assert "prefix with * at its end" in run("standby", "promote", r"shop\..*").stderr
 
-    assert [topic["name"] for topic in command(standby, "promote", "shop.*")["topics"]] == ["shop.counts", "shop.orders"]
+    promoted = command(standby, "promote", "shop.*")["topics"]
+    assert [topic["name"] for topic in promoted] == ["shop.counts", "shop.orders"]
     assert run("topics", "delete", "shop.counts").returncode == 0
     assert run("topics", "create", "bank.loans").returncode == 1
 

@@ -1,8 +1,8 @@
 //! The schemas of the records that a rejoin has cut (docs/internals/standby.md).
 //!
-//! The source may use their ids for other schemas, or not at all. But a deserializer names the subject of its topic when
-//! it looks an id up. So a subject with the name of a [`CutTopic`] is answered from `_schemas` as it was before that
-//! rejoin.
+//! The source may use their ids for other schemas, or not at all. But a deserializer names the subject of its topic
+//! when it looks an id up. So a subject with the name of a [`CutTopic`] is answered from `_schemas` as it was before
+//! that rejoin.
 
 use crate::{LogChunk, Registry, peers::Failure, replica::Snapshot};
 use klamm_registry_core::Store;

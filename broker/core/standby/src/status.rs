@@ -19,8 +19,8 @@ use std::{collections::BTreeSet, time::Duration};
 /// A barrier that is pending for longer has its cause named. Transactions time out after a minute by default.
 const BARRIER_OVERDUE: Duration = Duration::from_secs(90);
 
-const REJOIN: &str = "`klamm standby rejoin` shows the records that only this cluster has. With --execute it moves them \
-                      to a topic of their own, and follows the source again.";
+const REJOIN: &str = "`klamm standby rejoin` shows the records that only this cluster has. With --execute it moves \
+    them to a topic of their own, and follows the source again.";
 
 fn problem(topic: Option<&Str>, index: Option<PartitionIndex>, text: String, remedy: &str) -> StandbyProblem {
     let topic = topic.map(ToString::to_string);

@@ -1,4 +1,4 @@
-//! Copies the records that a rejoin is going to cut into the topic that saves them, with their offsets and transactions.
+//! Copies the records that a rejoin will cut into the topic that saves them, with their offsets and transactions.
 //!
 //! Their log is frozen, and committed up to the end of the cut. So any replica that leads has the same records, and
 //! nothing must be compared. The task keeps no state: each step begins at the end of the saving log.

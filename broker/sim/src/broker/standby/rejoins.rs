@@ -126,7 +126,8 @@ impl Site {
 
     async fn feed(&self, round: usize) -> Result<(), Violation> {
         let (client, clock) = (self.client(), &self.workload.world().clock);
-        for _ in 0..self.simulation.random().within(1..5) {
+        let records = self.simulation.random().within(1..5);
+        for _ in 0..records {
             let text = format!("{round} at {:?}", self.simulation.elapsed());
             let attempt = || async { write(&client, TOPIC, text.clone(), clock.now().wall).await.ok() };
             self.eventually("the primary takes no record", attempt).await?;

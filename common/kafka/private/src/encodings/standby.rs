@@ -44,8 +44,8 @@ impl PrivateRequest for StandbyPoll {
     }
 }
 
-/// The resource is named after the action, and has a setting for each topic and each option. The message of the response
-/// has a line for each thing that the action waits for.
+/// The resource is named after the action, and has a setting for each topic and each option. The message of the
+/// response has a line for each thing that the action waits for.
 impl PrivateRequest for ChangeStandby {
     type Carrier = IncrementalAlterConfigsRequest;
 

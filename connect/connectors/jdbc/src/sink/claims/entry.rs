@@ -11,8 +11,8 @@ use twox_hash::XxHash3_64;
 
 pub const ENTRY_BYTES: usize = 12;
 
-/// Takes the [number](crate::sink::state::TableState::key_number) of a key, and its columns with their texts as the database
-/// prints them.
+/// Takes the [number](crate::sink::state::TableState::key_number) of a key, and its columns with their texts as the
+/// database prints them.
 pub fn hash_key<'a>(number: usize, key: impl Iterator<Item = (&'a Column, impl AsRef<str>)>) -> u64 {
     // A record and its table can have the columns in different orders.
     let mut key = Vec::from_iter(key);

@@ -261,8 +261,8 @@ impl<'a> Census<'a> {
 
     /// In a table that others are known to write to, not even consent makes an unknown row the source's.
     fn author_of(&self, row: &StoredRow) -> Author {
-        // A record is no proof: a repair may have deleted its row, and another writer has the key now. In a copy without
-        // claims, it only makes the row one that consent can delete.
+        // A record is no proof: a repair may have deleted its row, and another writer has the key now. In a copy
+        // without claims, it only makes the row one that consent can delete.
         let has_record =
             self.scope.claims != ClaimStore::Open && self.history.has_written(Author::Source, &row.id);
 
