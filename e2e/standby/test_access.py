@@ -59,6 +59,22 @@ def test_access_follows_there_and_back(tmp_path):
     assert west.admits("own", "orders") and not west.admits("late", "orders")
 
 
+def test_a_former_primary_follows_what_was_revoked_while_it_was_down(tmp_path):
+    west, east = sites(tmp_path)
+    west.nodes[0].stop()
+    west.nodes[0].add_settings({"klamm.standby.bootstrap.servers": east.secure})
+    west.start()
+    command(west, "demote")
+    command(east, "promote")
+    west.nodes[0].stop()
+
+    east.run("users", "delete", "leaver")
+    east.set_password("shop", "second")
+    west.start()
+    eventually("the password follows", lambda: west.admits("shop", "orders", "second"))
+    assert not west.admits("leaver", "orders")
+
+
 def test_a_drill_leaves_the_access_of_the_standby_alone(tmp_path):
     west, east = sites(tmp_path)
     east.add_user("own", READS_ORDERS)

@@ -259,7 +259,7 @@ impl Supervisor {
         let mut records = Vec::new();
         if !Role::is_standby(image) {
             records.extend(Role::begin(image, random));
-            records.extend(access::hand_over(image, layers, false));
+            records.extend(access::hand_over(image, layers));
         }
 
         for topic in image.topics().filter(|topic| !self.selection.excludes(&topic.name)) {

@@ -145,7 +145,7 @@ impl Supervisor {
 
         let mut records = if Role::is_standby(image) { Vec::new() } else { Role::begin(image, random) };
         if was_followed(image, request.listing) {
-            records.extend(access::hand_over(image, request.layers, true));
+            records.extend(access::hand_over(image, request.layers));
         }
         records.push(Role { is_promoted: false, source_cluster: source_cluster.clone() }.record());
         let configured = request.layers.read(keys::KLAMM_STANDBY_BOOTSTRAP_SERVERS).unwrap_or_default();

@@ -6,9 +6,9 @@
 //!    fingerprint, and stays away.
 //! 3. Nothing is copied for this cluster's super users, for its administrators and nodes, and for the users of
 //!    `klamm.standby.own.users`. No copy takes the cluster away from them.
-//! 4. A former primary takes the entries for copies that the source has too. In a rejoin, whose preview lists them, it
-//!    also gives up those that differ. It keeps Denies, which may protect records that are cut, and open grants, which
-//!    the source may never have got. A cluster that returns from a drill gives up nothing.
+//! 4. A former primary takes its other entries for copies. Denies, which may protect records that are cut, and open
+//!    grants, which the source may never have got, become copies only if the source has them too. A cluster that
+//!    returns from a drill keeps what was its own.
 
 mod entries;
 #[cfg(test)]
@@ -108,7 +108,7 @@ impl Own {
         self.entries.iter().filter(|(key, _)| !self.is_guarded(key))
     }
 
-    fn given_up_in_rejoin(&self) -> impl Iterator<Item = (&AccessKey, &AccessValue)> {
+    fn handed_over(&self) -> impl Iterator<Item = (&AccessKey, &AccessValue)> {
         let is_kept =
             |key: &AccessKey| is_deny(key) || key.acl().and_then(|acl| self.objection(acl)).is_some();
         self.unguarded().filter(move |(key, _)| !is_kept(key))
@@ -136,15 +136,13 @@ fn unmatched(kind: AccessKind) -> u64 {
     kind as u64
 }
 
-/// Step 4. `gives_up` is true in the rejoin of a cluster that the source has followed.
-pub(crate) fn hand_over(image: &Image, layers: Layers<'_>, gives_up: bool) -> Vec<Record> {
+/// Step 4. It cannot wait for a read of the source, which may have revoked something by then.
+pub(crate) fn hand_over(image: &Image, layers: Layers<'_>) -> Vec<Record> {
     let own = Own::of(image, layers);
     let mut copied = own.copied.clone();
 
     copied.0.extend(AccessKind::ALL.map(unmatched));
-    if gives_up {
-        copied.0.extend(own.given_up_in_rejoin().map(|(key, value)| key.fingerprint(value)));
-    }
+    copied.0.extend(own.handed_over().map(|(key, value)| key.fingerprint(value)));
     copied.records(image)
 }
 
@@ -192,7 +190,7 @@ impl Needs {
 impl SourceAccess {
     pub(crate) fn lost_in_rejoin(&self, image: &Image, layers: Layers<'_>) -> Vec<String> {
         let own = Own::of(image, layers);
-        let lost = own.given_up_in_rejoin().filter(|(key, value)| self.differs(key, value));
+        let lost = own.handed_over().filter(|(key, value)| self.differs(key, value));
         lost.map(|(key, _)| key.to_string()).collect()
     }
 

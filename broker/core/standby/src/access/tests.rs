@@ -69,9 +69,9 @@ impl Standby {
         assert_eq!(entries_of(&self.image), expected.iter().map(entry).collect());
     }
 
-    fn hand_over(&mut self, gives_up: bool) {
+    fn hand_over(&mut self) {
         let layers = self.image.layers(klamm_types::BrokerId(1), &self.file);
-        self.apply(&hand_over(&self.image, layers, gives_up));
+        self.apply(&hand_over(&self.image, layers));
     }
 
     fn differences(&self) -> usize {
@@ -139,23 +139,12 @@ fn a_promoted_pattern_without_grants_of_its_own_keeps_those_for_all_topics() {
 }
 
 #[test]
-fn a_rejoin_keeps_administrators_denies_and_open_grants() {
+fn a_former_primary_keeps_only_administrators_denies_and_open_grants() {
     let kept = ["admin", "admin a", "-eve cut", "* public"];
     let mut standby = Standby::new(&[], &[&kept[..], &["leaver a", "-ann b"]].concat());
-    standby.hand_over(true);
+    standby.hand_over();
     standby.check(Some(&["-ann b"]), &[&kept[..], &["-ann b"]].concat());
 
     standby.check(Some(&[]), &kept);
     assert_eq!(standby.differences(), 1, "the source has dismissed the administrator");
-}
-
-#[test]
-fn a_demoted_cluster_follows_only_with_what_the_source_has_got() {
-    let mut standby = Standby::new(&[], &["never a", "ann a"]);
-    standby.hand_over(false);
-    standby.check(None, &["never a", "ann a"]);
-    standby.check(Some(&["ann a"]), &["never a", "ann a"]);
-
-    standby.check(Some(&["never a"]), &["never a"]);
-    standby.check(Some(&[]), &["never a"]);
 }
