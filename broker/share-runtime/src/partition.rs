@@ -40,7 +40,7 @@ struct Inner {
 
 enum Phase {
     Loading,
-    Active(SharePartition),
+    Active(Box<SharePartition>),
     /// It could not be loaded, or has ended.
     Failed(Refused),
 }
@@ -159,7 +159,7 @@ impl LedShare {
         let mut inner = self.inner.lock();
         if matches!(inner.phase, Phase::Loading) {
             inner.state_epoch = state_epoch;
-            inner.phase = loaded.map_or_else(Phase::Failed, Phase::Active);
+            inner.phase = loaded.map(Box::new).map_or_else(Phase::Failed, Phase::Active);
             inner.watchers.notify(PartitionEvent::Committed);
             self.written.notify_waiters();
         }

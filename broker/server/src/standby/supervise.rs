@@ -190,8 +190,7 @@ pub(super) async fn serve_report(broker: &Arc<Broker>, report: Report) -> Result
         return Ok(Orders { status, ..Orders::default() });
     }
     if let Some(to) = &report.previews {
-        let preview =
-            commands::preview_rejoin(broker, Some(to.as_str().into()).filter(|_| !to.is_empty())).await;
+        let preview = commands::preview_rejoin(broker, (!to.is_empty()).then(|| to.as_str().into())).await;
         return Ok(Orders { preview: Some(preview.map_err(|refused| refused.message)), ..Orders::default() });
     }
     if report.begins {
