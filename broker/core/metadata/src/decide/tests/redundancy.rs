@@ -83,7 +83,7 @@ fn settings_keep_their_meaning() {
 #[test]
 fn a_cluster_with_a_node_of_kafka_keeps_kafkas_defaults() {
     let three = cluster(3);
-    let features = vec![FeatureRange { name: METADATA_VERSION.into(), min: 7, max: 30 }];
+    let features = [FeatureRange { name: METADATA_VERSION.into(), min: 7, max: 30 }];
     let record = klamm_protocol::RegisterControllerRecord {
         controller_id: 9,
         features: features.iter().map(Into::into).collect(),
