@@ -8,7 +8,7 @@ use crate::{Cause, Discard};
 use klamm_types::Offset;
 use std::ops::Range;
 
-/// What an administrator does with discarded records.
+/// The action of an administrator on discarded records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Remedy {
     /// Leaves out a joined range, because it also has accepted records.

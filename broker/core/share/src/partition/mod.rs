@@ -97,7 +97,7 @@ pub struct SharePartition {
     counts: Counts,
 }
 
-/// What is stored once the write in progress has ended.
+/// The stored state after the write in progress.
 #[derive(Clone, Copy, Debug)]
 struct Write {
     revision: Revision,
