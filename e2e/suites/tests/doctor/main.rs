@@ -14,6 +14,7 @@ mod console;
 mod damage;
 mod grey;
 mod groups;
+mod jobs;
 mod machine;
 mod open_access;
 mod outages;
@@ -81,6 +82,7 @@ fn each_rule_has_a_cluster_that_triggers_it() {
         groups::TROUBLED,
         groups::REMEMBERED,
         groups::NEGLECTED,
+        jobs::DISCARDED,
         outages::LOST_QUORUM,
         outages::BUCKET,
         outages::TRANSACTION,
