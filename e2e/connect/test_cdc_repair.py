@@ -591,11 +591,13 @@ def test_three_wrong_rows_in_a_million(tmp_path, cluster, kind):
 def test_a_cascade_each_second_at_most_doubles_the_load(tmp_path, kind):
     """Both pipelines run at the same time. Each cascade changes 100 rows, which are spread over the table."""
     seconds, rows, shops = 900, 100_000, 1000
+    # MySQL 9.6 logs its cascades by default, and then needs no repair.
+    options = ["--innodb-native-foreign-keys=ON"] if kind == "mysql" else []
     pipelines = {}
     for mode in ("manual", "auto"):
         cluster = Cluster(tmp_path / f"cluster-{mode}").start()
         target = start_database(tmp_path / f"target-{mode}", kind)
-        copies = pipelines[mode] = Copies(tmp_path / mode, cluster, kind, rows=rows, target=target)
+        copies = pipelines[mode] = Copies(tmp_path / mode, cluster, kind, rows=rows, target=target, options=options)
         copies.run(
             "create table shops (id int primary key)",
             f"insert into shops select n from {numbers(target, 1, shops)}",

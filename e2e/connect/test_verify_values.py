@@ -334,7 +334,7 @@ def test_the_hash_of_a_range_sees_the_smallest_change(tmp_path, cluster, kind):
     start = log.stat().st_size
     expect(pipeline.verify(), len(tables) + len(alike), [])
     lines = log.read_bytes()[start:].decode(errors="replace").splitlines()
-    reads = (line for line in lines if "SELECT" in line and not re.search("hashtextextended|MD5", line))
+    reads = (line for line in lines if "SELECT" in line and not re.search("hashtextextended|SHA2", line))
     read = {found for line in reads for found in re.findall(r'[`"](created|alike)_(t\d+)[`"]', line)}
     unmatched = {
         copy: [name for table, name in tables.items() if (copy, table) in read] for copy in ("created", "alike")

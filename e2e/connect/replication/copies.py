@@ -60,12 +60,21 @@ class Copies:
     """The rows from 1 to `rows` have 0 in `n`. The JDBC copy is in `target`, or else beside the table."""
 
     def __init__(
-        self, folder, cluster, kind="postgres", definition=(TABLE,), rows=3, target=None, partitions=2, prefix="db"
+        self,
+        folder,
+        cluster,
+        kind="postgres",
+        definition=(TABLE,),
+        rows=3,
+        target=None,
+        partitions=2,
+        prefix="db",
+        options=(),
     ):
         self.folder = folder
         self.cluster = cluster
         folder.mkdir(exist_ok=True)
-        self.database = start_database(folder / "database", kind)
+        self.database = start_database(folder / "database", kind, options)
         self.run(*definition, f"insert into t (id, n) select n, 0 from {numbers(self.database, 1, rows)}")
 
         self.source = shortest_connector(self.database, ["t"]) | {"topic.prefix": prefix}

@@ -99,7 +99,7 @@ impl RowReader for MySqlReader {
         let name = schema::TableName::new(&table.namespace, &table.table);
         let layout = self.layout(&name).await?;
 
-        // A server can lack MD5. The read of the rows tells any other cause.
+        // A server can lack SHA2. The read of the rows tells any other cause.
         match snapshot::hash_range(
             &mut self.connection,
             &self.server.config,

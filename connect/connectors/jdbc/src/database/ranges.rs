@@ -44,7 +44,7 @@ impl Ranges {
         Ok(KeyRange { after, last: Some(last).filter(|key| !key.is_empty()) })
     }
 
-    /// Also returns the number of rows. A server refuses if it lacks MD5, or if a bound does not fit its column.
+    /// Also returns the number of rows. A server refuses if it lacks SHA2, or if a bound does not fit its column.
     pub async fn hash(
         &self,
         connection: &mut Connection,
