@@ -132,17 +132,19 @@ impl Acquisition {
         let drained = || Ok(Step::Done(Delivery { is_drained: true, ..Delivery::default() }));
         let not_leader = |_| refusal(ErrorCode::NotLeaderOrFollower);
         let (share, id) = (&self.share, self.share.local.id);
-        let log_start = shard.leader(id, share.epoch).map_err(not_leader)?.log().earliest();
+        let is_committed = share.group.settings.read().share_read_committed;
+        let log = shard.leader(id, share.epoch).map_err(not_leader)?.log();
+        let log_start = log.earliest();
+        let log_end = if is_committed { log.last_stable_offset() } else { log.high_watermark() };
         let next = share.change(|partition, rules| {
             partition.forget_deleted(log_start);
-            partition.next_offset(rules)
+            partition.fetch_offset(rules, log_end)
         });
         let Some(Some(from)) = next? else { return drained() };
         if from < log_start {
             share.change(|partition, _| partition.skip(from..log_start))?;
             return Ok(Step::Again);
         }
-        let is_committed = share.group.settings.read().share_read_committed;
         let request = ReadRequest {
             partition: id,
             fetch: PartitionFetch {

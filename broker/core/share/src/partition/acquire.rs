@@ -52,16 +52,28 @@ impl SharePartition {
         (next < self.acquirable_end(rules)).then_some(next)
     }
 
+    /// The offset at which a fetch reads a log that ends at `log_end`. After an outage, thousands of records come in
+    /// small portions. New records take turns with them, so that they do not wait for all.
+    #[must_use]
+    pub fn fetch_offset(&self, rules: &Rules, log_end: Offset) -> Option<Offset> {
+        let new = self.gave_portion.then(|| self.first_new(self.window.start));
+        new.filter(|new| *new < log_end.min(self.acquirable_end(rules))).or_else(|| self.next_offset(rules))
+    }
+
     /// The limit applies to first deliveries. Other records can be acquired again, also after it was lowered.
     fn acquirable_end(&self, rules: &Rules) -> Offset {
         if self.stored_start == Offset::NONE {
             return Offset::NONE;
         }
 
-        let limit = Offset(self.stored_base.0.saturating_add(rules.locks_max.into()));
+        self.first_new(Offset(self.stored_base.0.saturating_add(rules.locks_max.into())))
+    }
+
+    /// The first offset from `from` on that has not been delivered.
+    fn first_new(&self, from: Offset) -> Offset {
         let is_new = |span: &&Span| span.delivery.state == State::Available && span.delivery.count == 0;
-        let first_new = self.window.after(limit).iter().find(is_new).map(|span| span.offsets.start);
-        first_new.unwrap_or(self.window.end()).max(limit)
+        let first = self.window.after(from).iter().find(is_new).map(|span| span.offsets.start);
+        first.unwrap_or(self.window.end()).max(from)
     }
 
     /// The first available records from an offset on.
@@ -111,6 +123,7 @@ impl SharePartition {
                 delivery.cohort = delivery.cohort.max(cohort);
             });
         }
+        self.gave_portion = selection.portion.is_some();
         self.counts.delivered += selection.records.unsigned_abs();
         self.finish_change(has_skipped);
         selection.acquired

@@ -94,6 +94,8 @@ pub struct SharePartition {
     new_discards: Discards,
     /// Something was undone, so the next write must replace all that the coordinator has.
     needs_whole_write: bool,
+    /// The last fetch got a small portion of records that have failed often.
+    gave_portion: bool,
     counts: Counts,
 }
 
@@ -121,6 +123,7 @@ impl SharePartition {
             discards: Discards::default(),
             new_discards: Discards::default(),
             needs_whole_write: false,
+            gave_portion: false,
             counts: Counts::default(),
         }
     }

@@ -48,7 +48,8 @@ impl Leader {
     }
 
     fn fetch(&mut self, member: &str, records_max: u32, is_strict: bool) -> Vec<(Range<i64>, i16)> {
-        let Some(from) = self.partition.next_offset(&self.rules) else { return Vec::new() };
+        let log_end = self.log.last().map_or(Offset(0), |last| last.offsets.end);
+        let Some(from) = self.partition.fetch_offset(&self.rules, log_end) else { return Vec::new() };
         let demand = Demand { member: member.into(), records_max, is_strict, range_records: 20 };
         let batches = self.log.iter().filter(|batch| batch.offsets.end > from).cloned();
         let acquired = self.partition.acquire(self.now, &self.rules, &demand, from, batches);

@@ -180,3 +180,15 @@ fn the_oldest_of_too_many_ranges_are_joined_and_still_counted() {
     );
     assert_eq!(leader.work(|_| ACCEPT), Vec::from_iter(joined.chain((records - 10..records).step_by(2))));
 }
+
+#[test]
+fn new_records_do_not_wait_for_the_last_attempts_of_an_outage() {
+    let mut leader = Leader::with_records(DELAYING, 10);
+    for wait in [10, 20, 40] {
+        leader.work(|_| RELEASE);
+        leader.pass(wait);
+    }
+    leader.log.push(batch(10..12, true));
+
+    assert_eq!(leader.work(|_| ACCEPT), [0, 10, 11, 1, 2, 3, 4, 5, 6, 7, 8, 9]);
+}
