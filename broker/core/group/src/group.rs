@@ -19,7 +19,7 @@ use crate::{
     snapshot::Turnover,
 };
 use klamm_protocol::{ErrorCode, list_groups_response::ListedGroup};
-use klamm_types::{Mono, Now, Str, Uuid};
+use klamm_types::{Mono, Now, Str, Uuid, Wall};
 use std::collections::BTreeMap;
 
 #[derive(Debug)]
@@ -32,6 +32,8 @@ pub(crate) struct Group {
     pub(crate) attendance: Attendance,
     /// The tombstones of the group are in progress. It refuses members and commits until they are committed or fail.
     pub(crate) is_being_deleted: bool,
+    /// The last check of the offsets that found no member, or else the first check since the load.
+    pub(crate) vacant_at: Option<Wall>,
     /// By the id of a restored topic.
     pub(crate) releases: BTreeMap<Uuid, Release>,
 }
@@ -47,6 +49,7 @@ impl Group {
             turnover: Turnover::new(now, phase == Phase::Active),
             attendance: Attendance::default(),
             is_being_deleted: false,
+            vacant_at: None,
             releases: BTreeMap::new(),
         }
     }

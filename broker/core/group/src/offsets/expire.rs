@@ -36,14 +36,18 @@ impl Group {
         if self.is_being_deleted || !self.journal.is_settled() {
             return;
         }
+        // The consumers of a group's topics may return one after the other.
+        let vacant_at = self.vacant_at.filter(|_| !self.kind.is_vacant()).unwrap_or(now);
+        self.vacant_at = Some(vacant_at);
+        let may_return = age(vacant_at, now) < turn.config.offsets_retention;
+
         let expired: Vec<OffsetChange> = self
             .offsets
             .slots()
             .filter(|(_, _, slot)| slot.pending == 0 && slot.open.is_empty())
             .filter_map(|(topic, partition, slot)| Some((topic, partition, slot.committed.as_ref()?)))
             .filter(|(topic, partition, offset)| {
-                let is_useful =
-                    || self.kind.is_vacant() && logs.may_contain(topic, *partition, offset.offset);
+                let is_useful = || may_return && logs.may_contain(topic, *partition, offset.offset);
                 !self.kind.is_subscribed_to(topic) && self.is_expired(offset, turn, now, is_useful)
             })
             .map(|(topic, partition, _)| forget(topic, partition))

@@ -340,3 +340,24 @@ fn the_retention_of_offsets_begins_when_the_group_is_empty() {
         });
     }
 }
+
+#[test]
+fn the_consumers_of_an_idle_group_can_return_one_after_the_other() {
+    let rig = &mut Rig::new(GroupConfig {
+        offsets_retention: Duration::from_secs(300),
+        offsets_retention_max: Duration::from_secs(9000),
+        offsets_retention_check_interval: Duration::from_secs(10),
+        ..GroupConfig::default()
+    });
+    assert_eq!(commit(rig, "", -1, 0), ErrorCode::None);
+    rig.wait(600_000);
+
+    let mut other = Reader { topics: vec!["u".into()], ..Reader::new("a") };
+    for (rounds, topics) in [(9, 1), (2, 0)] {
+        for _ in 0..rounds {
+            assert_eq!(other.step(rig), OK);
+            rig.wait(30_000);
+        }
+        assert_eq!(rig.coordinator.topic_offsets().len(), topics);
+    }
+}
