@@ -59,11 +59,16 @@ def test_access_follows_there_and_back(tmp_path):
     assert west.admits("own", "orders") and not west.admits("late", "orders")
 
 
-def test_a_former_primary_follows_what_was_revoked_while_it_was_down(tmp_path):
-    west, east = sites(tmp_path)
+def two_way_sites(folder):
+    west, east = sites(folder)
     west.nodes[0].stop()
     west.nodes[0].add_settings({"klamm.standby.bootstrap.servers": east.secure})
     west.start()
+    return west, east
+
+
+def test_a_former_primary_follows_what_was_revoked_while_it_was_down(tmp_path):
+    west, east = two_way_sites(tmp_path)
     command(west, "demote")
     command(east, "promote")
     west.nodes[0].stop()
@@ -73,6 +78,26 @@ def test_a_former_primary_follows_what_was_revoked_while_it_was_down(tmp_path):
     west.start()
     eventually("the password follows", lambda: west.admits("shop", "orders", "second"))
     assert not west.admits("leaver", "orders")
+
+
+def test_a_switchover_keeps_a_user_that_the_standby_has_not_copied_on_purpose(tmp_path):
+    west, east = two_way_sites(tmp_path)
+    east.run("cluster", "config", "--set", "klamm.standby.own.users=local")
+    west.add_user("local", READS_ORDERS)
+    command(west, "demote")
+    command(east, "promote")
+
+    east.run("users", "delete", "leaver")
+    eventually("the deletion follows", lambda: not west.admits("leaver", "orders"))
+    assert west.admits("local", "orders")
+
+
+def test_copied_passwords_that_cannot_be_read_again_are_a_difference(tmp_path):
+    west, east = sites(tmp_path)
+    west.run("acls", "remove", "--allow-principal", "dr", "--cluster", "--operation=Read")
+    west.run("users", "delete", "leaver")
+
+    eventually("it is listed", lambda: "its passwords" in "".join(command(east, "status")["differences"]))
 
 
 def test_a_drill_leaves_the_access_of_the_standby_alone(tmp_path):

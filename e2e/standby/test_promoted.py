@@ -4,6 +4,7 @@ import pytest
 from buckets import KEEPS_HISTORY, cluster_with, wait_for_backup
 from cdc.connectors import connector, failure, stored_offsets, wait_until_healthy
 from cdc.databases import start_database
+from confluent_kafka import Producer
 from harness import Cluster, Worker, eventually, http, klamm
 from replication.replicas import LakeTable
 from standbys import (
@@ -18,6 +19,26 @@ from standbys import (
     values,
     wait_until_equal,
 )
+
+
+def test_a_backfill_is_retained_from_its_append_in_the_source(tmp_path):
+    checks = {"log.retention.check.interval.ms": 200, "log.initial.task.delay.ms": 0}
+    west = Cluster(tmp_path / "west", 1, checks).start()
+    producer = Producer(west.client_settings())
+    for topic in ("history", "witness"):
+        west.create_topic(topic)
+        producer.produce(topic, b"old", timestamp=1000)
+    assert producer.flush(60) == 0
+
+    east = standby_of(west, tmp_path / "east", settings=checks)
+    for topic in ("history", "witness"):
+        wait_until_equal(west, east, topic)
+    west.kill()
+    command(east, "failover", "--execute")
+
+    klamm("topics", "alter", "witness", "--set", "klamm.retention.from=timestamp", "-b", east.bootstrap)
+    eventually("retention has run", lambda: not values(east, "witness"))
+    assert values(east, "history") == [b"old"]
 
 
 def test_backup_undelete_and_registry_go_on(tmp_path):

@@ -40,6 +40,8 @@ pub struct MirrorAppend {
     pub end: Offset,
     /// Whole batches with `epoch`.
     pub records: Bytes,
+    /// The source's notes for `retention.ms`. Its offsets are those of the copy.
+    pub late_appends: Bytes,
     pub log_start: Offset,
     /// The start of the source's log, and the time before which records have expired. The log start also passes the
     /// records that are before both.
@@ -168,6 +170,7 @@ impl Partition {
         }
 
         if !append.records.is_empty() {
+            self.log.merge_late_appends(&append.late_appends);
             self.append_records(now, append.epoch, &append.records, true);
             self.execute_effects(now);
             self.watchers.notify(PartitionEvent::Appended);

@@ -86,6 +86,8 @@ pub enum FetchClient {
     Consumer {
         /// The brokers in the consumer's rack. Empty if the leader sends it to no other replica.
         same_rack: Arc<[BrokerId]>,
+        /// A standby gets the times of late appends, which it needs after its promotion.
+        is_standby: bool,
     },
 }
 
@@ -308,7 +310,7 @@ impl Partition {
             },
             ..ReadResult::empty(self.log.earliest(), self.log.high_watermark())
         };
-        if let FetchClient::Consumer { same_rack } = &item.client
+        if let FetchClient::Consumer { same_rack, .. } = &item.client
             && let Some(preferred) = self.replica.nearest(same_rack, fetch.offset)
         {
             self.last_redirect = Some(now.mono);
@@ -380,6 +382,9 @@ impl Partition {
                         ReadRequest { fetch: PartitionFetch { offset, ..fetch.clone() }, ..item.clone() };
                     return self.read(now, &later, left, first_whole);
                 }
+            }
+            if matches!(item.client, FetchClient::Consumer { is_standby: true, .. }) {
+                nothing.late_appends = self.log.late_appends_for(fetch.offset);
             }
             nothing.may_have_empty_batches = self.log.may_have_empty_batches(fetch.offset);
             let age = self.append_times.age(now.mono, fetch.offset);

@@ -165,7 +165,7 @@ impl Node {
             partition: PARTITION,
             fetch,
             limit: Limit::HighWatermark,
-            client: FetchClient::Consumer { same_rack },
+            client: FetchClient::Consumer { same_rack, is_standby: false },
             holdback: Holdback::None,
             interest: None,
             waits: true,

@@ -21,7 +21,7 @@ mod status;
 mod supervisor;
 mod topics;
 
-pub use access::{AccessKey, AccessKind, AccessValue, COMPARED_DEFAULTS, SourceAccess};
+pub use access::{AccessKey, AccessKind, AccessValue, COMPARED_DEFAULTS, GUARDING_SETTINGS, SourceAccess};
 pub use commands::{Change, Promotion};
 pub use cursor::{Answer, CopyRules, Cursor, Step};
 pub use messages::{

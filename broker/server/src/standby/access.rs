@@ -14,7 +14,7 @@ use klamm_security::{
     Secret,
     scram::{Credential, Mechanism},
 };
-use klamm_standby::{AccessKey, AccessKind, AccessValue, COMPARED_DEFAULTS, SourceAccess};
+use klamm_standby::{AccessKey, AccessKind, AccessValue, COMPARED_DEFAULTS, GUARDING_SETTINGS, SourceAccess};
 use klamm_types::{Mono, Str};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -113,21 +113,18 @@ impl AccessReader {
                 access.complete.insert(kind);
             }
         }
-        access.defaults = self.accept(Question::Defaults, defaults, now)?.unwrap_or_default();
+        let settings = self.accept(Question::Defaults, defaults, now)?.into_iter().flatten();
+        (access.guarding, access.defaults) =
+            settings.partition(|(name, _)| GUARDING_SETTINGS.contains(&name.as_str()));
 
-        // Without their keys, only the users that lack a password here make a difference.
-        let mut has_users = false;
         if !access.complete.contains(&AccessKind::Passwords) {
             let users = self.unless_refused(Question::Users, async { client.users().await.map(Some) }).await;
             let users = self.accept(Question::Users, users, now)?;
             access.users.extend(users.into_iter().flatten().map(|user| user.name.detached()));
-
-            let image = broker.metadata.image();
-            let own = BTreeSet::from_iter(image.security().scram_credentials().map(|((name, _), _)| name));
-            has_users = access.users.iter().all(|name| own.contains(name));
         }
 
-        let refused = self.refused.iter().filter(|(question, _)| **question != Question::Keys || !has_users);
+        let refused = self.refused.iter().filter(|(question, _)| **question != Question::Keys);
+        access.refusal_of_keys = self.refused.get(&Question::Keys).and_then(|(_, text)| text.clone());
         access.refusals = refused.filter_map(|(_, (_, text))| text.clone()).collect();
         Ok(access)
     }
@@ -250,7 +247,9 @@ async fn read_defaults(
     let resource = DescribeConfigsResource {
         resource_type: ResourceKind::Broker.wire(),
         resource_name: any.id.to_string().into(),
-        configuration_keys: Some(COMPARED_DEFAULTS.map(Str::from_static).into()),
+        configuration_keys: Some(
+            COMPARED_DEFAULTS.into_iter().chain(GUARDING_SETTINGS).map(Str::from_static).collect(),
+        ),
     };
 
     let request = DescribeConfigsRequest { resources: vec![resource], ..Default::default() };

@@ -206,6 +206,7 @@ impl Fetcher {
         for (theirs, &(id, epoch)) in asked {
             let (limit, released_start) = (copies.limit(id), copies.released_start(id));
             let Some(partition) = copies.get(id, epoch) else { continue };
+            let late_appends = answers.get(theirs).map(|data| data.late_appends.clone()).unwrap_or_default();
             let answer = match answers.remove(theirs).map(|data| answer_of(data, made)) {
                 Some(Ok(answer)) => answer,
                 Some(Err(code)) => {
@@ -250,7 +251,7 @@ impl Fetcher {
                 Step::Nothing => partition.trouble = None,
                 Step::Append { records, log_start, source_start } => {
                     let expiry = source_start.zip(topic.retention_ms.map(|millis| Wall(wall.0 - millis)));
-                    appends.push((id, MirrorAppend { epoch, end, records, log_start, expiry }));
+                    appends.push((id, MirrorAppend { epoch, end, records, late_appends, log_start, expiry }));
                 }
                 Step::CheckBounds => {
                     partition.fail(Phase::NeedsBounds, "the source ends before the copy".to_owned(), now)

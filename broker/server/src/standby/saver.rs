@@ -90,6 +90,7 @@ impl Saving {
             epoch: self.epoch,
             end: position.end,
             records,
+            late_appends: Bytes::new(),
             log_start: self.cut.from,
             expiry: None,
         };

@@ -2,7 +2,7 @@
 
 use super::Log;
 use crate::files;
-use klamm_log::{LATE_APPENDS_FILE, LateAppends};
+use klamm_log::{LATE_APPENDS_FILE, LateAppends, RetentionFrom};
 use klamm_types::{Bytes, Offset, Wall};
 use klamm_world::File;
 use std::{
@@ -51,7 +51,10 @@ impl Log {
     }
 
     pub(super) fn note_produced(&mut self, offset: Offset, timestamp: Wall, now: Wall) {
-        if self.config.retains_from_append() && self.late.notes.record(offset, timestamp, now) {
+        // Also a compacted log takes notes, because its policy can change.
+        if self.config.retention_from == RetentionFrom::Append
+            && self.late.notes.record(offset, timestamp, now)
+        {
             self.late.notes.forget_before(self.earliest());
             self.late.is_outdated = true;
         }

@@ -542,6 +542,22 @@ fn a_backfill_is_retained_from_its_append_and_a_copy_starts_no_clock() {
 }
 
 #[test]
+fn a_compacted_log_notes_a_backfill_because_its_policy_can_change() {
+    let config = LogConfig {
+        cleanup_policy: klamm_log::CleanupPolicy { delete: false, compact: true },
+        retention_from: klamm_log::RetentionFrom::Append,
+        ..LogConfig::default()
+    };
+    let folder = Folder::new();
+    let (_dir, mut log) = open(&folder, config);
+
+    log.append(now(3_600_000), LeaderEpoch(0), Origin::Client, &[batch(3, 20, 0)])
+        .remove(0)
+        .expect("appends");
+    assert!(log.late_appends().has_note_from(Offset(0)));
+}
+
+#[test]
 fn a_checked_read_ends_before_its_first_doubtful_batch() {
     // The batch and the byte that change, and the number of batches that pass without and with compaction.
     for (index, byte, whole, compacted) in

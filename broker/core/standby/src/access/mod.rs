@@ -9,6 +9,7 @@
 //! 4. A former primary takes its other entries for copies. Denies, which may protect records that are cut, and open
 //!    grants, which the source may never have got, become copies only if the source has them too. A cluster that
 //!    returns from a drill keeps what was its own.
+//! 5. The source has never copied anything for its own users of step 3. So a former primary keeps what it has for them.
 
 mod entries;
 #[cfg(test)]
@@ -37,6 +38,9 @@ pub const COMPARED_DEFAULTS: [&str; 4] = [
     "transaction.max.timeout.ms",
 ];
 
+/// These settings name principals for which a standby copies nothing.
+pub const GUARDING_SETTINGS: [&str; 2] = [keys::SUPER_USERS.name, keys::KLAMM_STANDBY_OWN_USERS.name];
+
 #[derive(Clone, Debug, Default)]
 pub struct SourceAccess {
     pub cluster: Str,
@@ -46,6 +50,10 @@ pub struct SourceAccess {
     pub complete: BTreeSet<AccessKind>,
     /// The questions that the source refuses, each with its remedy.
     pub refusals: Vec<String>,
+    /// The refusal of the passwords. It is a difference only if a user here depends on them.
+    pub refusal_of_keys: Option<String>,
+    /// The values of [`GUARDING_SETTINGS`].
+    pub guarding: BTreeMap<Str, Str>,
     /// The users with a password, if the source does not reveal their keys.
     pub users: BTreeSet<Str>,
     /// The values of [`COMPARED_DEFAULTS`].
@@ -78,10 +86,8 @@ impl Own {
     fn of(image: &Image, layers: Layers<'_>) -> Self {
         let (entries, copied) = (entries_of(image), CopiedAccess::of(image));
 
-        let super_users = layers.read(keys::SUPER_USERS);
-        let mut guarded = BTreeSet::from_iter(super_users.split(';').map(|name| name.trim().to_owned()));
-        guarded
-            .extend(elements(&layers.read(keys::KLAMM_STANDBY_OWN_USERS)).map(|name| format!("User:{name}")));
+        let mut guarded =
+            named_principals(&layers.read(keys::SUPER_USERS), &layers.read(keys::KLAMM_STANDBY_OWN_USERS));
 
         let own = entries.iter().filter(|(key, value)| !copied.0.contains(&key.fingerprint(value)));
         let on_cluster =
@@ -125,6 +131,11 @@ impl Own {
         let is_open = acl.permission == Permission::Allow && (is_for_all || acl.principal == ANONYMOUS);
         (is_open && !self.copies_open_acls).then_some("that needs klamm.standby.copy.open.acls=true")
     }
+}
+
+fn named_principals(super_users: &str, own_users: &str) -> BTreeSet<String> {
+    let super_users = super_users.split(';').map(|name| name.trim().to_owned());
+    super_users.chain(elements(own_users).map(|name| format!("User:{name}"))).collect()
 }
 
 fn is_on_cluster(acl: &Acl) -> bool {
@@ -190,8 +201,18 @@ impl Needs {
 impl SourceAccess {
     pub(crate) fn lost_in_rejoin(&self, image: &Image, layers: Layers<'_>) -> Vec<String> {
         let own = Own::of(image, layers);
-        let lost = own.handed_over().filter(|(key, value)| self.differs(key, value));
+        let is_kept = self.guards();
+        let lost = own.handed_over().filter(|(key, value)| self.differs(key, value) && !is_kept(key));
         lost.map(|(key, _)| key.to_string()).collect()
+    }
+
+    /// Step 5.
+    fn guards(&self) -> impl Fn(&AccessKey) -> bool + use<> {
+        let [super_users, own_users] =
+            GUARDING_SETTINGS.map(|name| self.guarding.get(name).map_or("", Str::as_str));
+        let principals = named_principals(super_users, own_users);
+
+        move |key| key.principal().is_some_and(|principal| principals.contains(&principal))
     }
 
     fn differs(&self, key: &AccessKey, value: &AccessValue) -> bool {
@@ -211,11 +232,13 @@ impl SourceAccess {
         let unread = AccessKind::ALL.into_iter().filter(|kind| !self.complete.contains(kind));
         copied.0.extend(unread.map(unmatched).filter(|mark| own.copied.0.contains(mark)));
 
+        let source_guards = self.guards();
         for (key, value) in own.unguarded() {
             let fingerprint = key.fingerprint(value);
             let theirs = self.entries.get(key);
-            let is_copy = own.copied.0.contains(&fingerprint)
-                || (theirs == Some(value) && own.copied.0.contains(&unmatched(key.kind())));
+            let is_handed_over = own.copied.0.contains(&unmatched(key.kind()));
+            let is_copy = (own.copied.0.contains(&fingerprint) && !(is_handed_over && source_guards(key)))
+                || (theirs == Some(value) && is_handed_over);
 
             if self.differs(key, value) {
                 if !is_copy || needs.excludes(key, theirs) {
@@ -276,6 +299,14 @@ impl SourceAccess {
             found.differences.push(format!("{user} has no password here, and the source does not reveal it"));
             found.missing_users.push(user);
         }
+
+        // A copied password may have been changed or deleted in the source since it could be read.
+        let mut passwords = own.unguarded().filter(|(key, _)| key.kind() == AccessKind::Passwords);
+        let has_copies = passwords.any(|(key, value)| own.copied.0.contains(&key.fingerprint(value)));
+        if has_copies || !found.missing_users.is_empty() {
+            found.differences.extend(self.refusal_of_keys.clone());
+        }
+
         for (name, theirs) in &self.defaults {
             let ours = broker_def(name).ok().and_then(|definition| layers.broker_value(definition));
             if let Some(ours) = ours.filter(|ours| ours != theirs) {

@@ -144,7 +144,7 @@ fn count_throttled(call: &Call, outcomes: &[Outcome]) {
 /// needs them.
 fn record_use(call: &Call, request: &FetchRequest, outcomes: &[Outcome]) {
     let is_broker = follower_of(call, request).is_some() || is_peer(call, request);
-    if is_broker || call.client_id.starts_with(crate::standby::CLIENT_ID_PREFIX) {
+    if is_broker || is_standby(call) {
         return;
     }
 
@@ -229,8 +229,15 @@ fn client_of(call: &Call, request: &FetchRequest) -> FetchClient {
         Some(follower) => FetchClient::Follower(follower),
         None if is_peer(call, request) => FetchClient::Peer,
         None if call.version < ANY_REPLICA_FROM => FetchClient::LeaderOnlyConsumer,
-        None => FetchClient::Consumer { same_rack: brokers_in_rack(call, &request.rack_id) },
+        None => FetchClient::Consumer {
+            same_rack: brokers_in_rack(call, &request.rack_id),
+            is_standby: is_standby(call),
+        },
     }
+}
+
+fn is_standby(call: &Call) -> bool {
+    call.client_id.starts_with(crate::standby::CLIENT_ID_PREFIX)
 }
 
 /// The brokers to which a consumer in `rack` may be sent. Empty if consumers read from leaders only.
