@@ -46,7 +46,7 @@ pub async fn run(cluster: &Cluster, arguments: &Arguments, format: Format) -> an
         Ok(match obstacles.first() {
             Some(first) if arguments.wait => Attempt::Wait(format!("Waiting for {first}.")),
             None if !observation.blockers(node, elapsed).is_empty() => Attempt::Again,
-            _ => Attempt::Done((obstacles, impact_on_partitions(node, &observation.partitions))),
+            _ => Attempt::Done((obstacles, observation.impact(node))),
         })
     })
     .await?;
@@ -71,7 +71,7 @@ async fn observe(cluster: &Cluster, node: BrokerId) -> anyhow::Result<Observatio
     let quorum = nodes::members(&cluster.quorum().await?);
 
     let setting = keys::MIN_INSYNC_REPLICAS.name;
-    let metadata = cluster.metadata(None).await?;
+    let metadata = nodes::all_topics(cluster).await?;
     let names: Vec<Str> = metadata.topics.iter().map(|topic| topic.name.clone()).collect();
     let configs = cluster.topic_configs(&names, Some(&[setting])).await?;
     let minimum = |topic: &Str| {
@@ -114,7 +114,26 @@ impl Observation {
             voter.behind_millis = u64::MAX;
         }
 
+        // No wait helps a quorum of two, once the other voter is live.
+        if quorum.voters.len() == 2
+            && quorum.voters.iter().all(|voter| voter.broker == node || voter.is_live())
+        {
+            quorum.voters.clear();
+        }
+
         blockers(&[node].into(), &partitions, &quorum)
+    }
+
+    /// What stops with the node, although nothing blocks its restart.
+    fn impact(&self, node: BrokerId) -> Option<String> {
+        let stops_quorum = self.quorum.voters.len() == 2 && self.quorum.voter(node).is_some();
+        let of_quorum =
+            stops_quorum.then(|| "the metadata quorum will have no majority until it is back".to_owned());
+
+        of_quorum
+            .into_iter()
+            .chain(impact_on_partitions(node, &self.partitions))
+            .reduce(|one, next| format!("{one}, and {next}"))
     }
 }
 
@@ -122,8 +141,13 @@ impl Observation {
 mod tests {
     use super::*;
 
-    /// Node 0 is to restart. The voters 0 to 2 are `behind`, and one partition has its replicas on them.
-    fn check(behind: [u64; 3], in_sync: &[i32], within_millis: u64, expected: &[&str]) {
+    /// Node 0 is to restart. The voters from 0 on are `behind`, and one partition has its replicas on them.
+    fn check<const VOTERS: usize>(
+        behind: [u64; VOTERS],
+        in_sync: &[i32],
+        within_millis: u64,
+        expected: &[&str],
+    ) {
         let member = |(id, behind_millis)| ObservedMember {
             broker: BrokerId(id),
             behind_millis,
@@ -131,7 +155,7 @@ mod tests {
         };
         let partition = ObservedPartition {
             name: "a-0".to_owned(),
-            replicas: (0..3).map(BrokerId).collect(),
+            replicas: (0..).take(VOTERS).map(BrokerId).collect(),
             in_sync: in_sync.iter().copied().map(BrokerId).collect(),
             min_in_sync: 2,
         };
@@ -152,6 +176,12 @@ mod tests {
         check([0, 100, 100], &[0, 1], 500, &["partition"]);
         check([0, 100, 900], &[0, 1, 2], 500, &["partition", "quorum"]);
         check([0, 100, 6_000], &[0, 1, 2], u64::MAX, &["partition", "quorum"]);
+    }
+
+    #[test]
+    fn one_of_two_voters_waits_only_for_the_other() {
+        check([0, 100], &[0, 1], 500, &[]);
+        check([0, 900], &[0, 1], 500, &["partition", "quorum"]);
     }
 
     #[test]

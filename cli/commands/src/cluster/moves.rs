@@ -102,7 +102,8 @@ impl Layout {
         {
             let (topic, index) = keys[stuck];
             bail!(
-                "no other broker can take the replica of {topic}-{index}; add a broker or space, or lower --replicas"
+                "no other broker can take the replica of {topic}-{index}; start or add a broker, add space, or \
+                 run `klamm cluster reassign {topic} --replicas N` with a lower number"
             );
         }
         Ok(rounds)

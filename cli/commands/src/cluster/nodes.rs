@@ -1,14 +1,19 @@
 //! What the commands about one node share: the quorum as the operator's plan takes it, and the wait for a condition.
 
 use crate::output;
+use anyhow::ensure;
 use klamm_client::ClientError;
 use klamm_plan::cluster::{ObservedMember, ObservedQuorum};
-use klamm_sdk::{Cluster, Quorum, QuorumReplica};
-use klamm_types::BrokerId;
-use std::time::Duration;
+use klamm_protocol::ErrorCode;
+use klamm_sdk::{Cluster, Metadata, Quorum, QuorumReplica};
+use klamm_types::{BrokerId, Str};
+use std::{collections::BTreeSet, time::Duration};
 use tokio::time::{Instant, sleep};
 
 const INTERVAL: Duration = Duration::from_millis(500);
+
+/// Stands for any topic in a check of the user's permissions.
+const ANY_TOPIC: &str = "klamm-any-topic";
 
 pub enum Attempt<T> {
     Done(T),
@@ -59,6 +64,25 @@ pub fn members(quorum: &Quorum) -> ObservedQuorum {
         voters: quorum.voters().map(member).collect(),
         observers: quorum.observers().map(member).collect(),
     }
+}
+
+/// Fails if ACLs hide a topic, because a node may have its only replica. The log directories show those of a Deny.
+pub async fn all_topics(cluster: &Cluster) -> anyhow::Result<Metadata> {
+    let metadata = cluster.metadata(None).await?;
+    let listed: BTreeSet<&Str> = metadata.topics.iter().map(|topic| &topic.name).collect();
+
+    let stored = cluster.log_dirs().await?.into_iter().flat_map(|directory| directory.replicas.into_keys());
+    let mut unlisted: BTreeSet<Str> =
+        stored.map(|(topic, _)| topic).filter(|topic| !listed.contains(topic)).collect();
+    unlisted.insert(ANY_TOPIC.into());
+
+    let refused = cluster.metadata(Some(&Vec::from_iter(unlisted))).await?.refused;
+    ensure!(
+        refused.values().all(|code| *code != ErrorCode::TopicAuthorizationFailed),
+        "ACLs can hide topics from this user, and the node may have their only replicas: this command needs Describe \
+         on all topics"
+    );
+    Ok(metadata)
 }
 
 /// Returns true for a member of the quorum, and for a registered broker.

@@ -12,6 +12,7 @@ use anyhow::{Context, bail, ensure};
 use clap::{ArgGroup, Args};
 use klamm_balance::Goal;
 use klamm_sdk::Cluster;
+use klamm_settings::keys;
 use klamm_types::{BrokerId, PartitionIndex};
 use serde::Deserialize;
 use std::{
@@ -101,6 +102,9 @@ pub async fn run(cluster: &Cluster, arguments: &Arguments, format: Format) -> an
         ]);
     }
     output::rows(format, &["TOPIC", "PARTITION", "OLD", "NEW", "COPIED"], &rows)?;
+    if let Some((topic, replicas)) = arguments.topic.as_deref().zip(arguments.replicas) {
+        tell_minimum(cluster, topic, replicas).await;
+    }
     if rows.is_empty() || !arguments.execute {
         output::progress(if rows.is_empty() {
             "Nothing moves."
@@ -113,6 +117,21 @@ pub async fn run(cluster: &Cluster, arguments: &Arguments, format: Format) -> an
     execute(cluster, &layout, &rounds, arguments.throttle).await?;
     output::progress(format_args!("{} reassigned", output::counted(rows.len(), "partition")));
     Ok(())
+}
+
+/// A topic that was created with three replicas needs two in sync, although nobody may have asked for that.
+async fn tell_minimum(cluster: &Cluster, topic: &str, replicas: u16) {
+    let setting = keys::MIN_INSYNC_REPLICAS.name;
+    let Ok(configs) = cluster.topic_configs(&[topic.into()], Some(&[setting])).await else { return };
+    let minimum = configs.values().flatten().find_map(|entry| entry.value.as_ref()?.parse::<u16>().ok());
+
+    if let Some(minimum) = minimum.filter(|minimum| (2..=*minimum).contains(&replicas)) {
+        output::progress(format_args!(
+            "{topic} has {setting}={minimum}, so writes with acks=all will stop whenever one of its brokers is down. \
+             `klamm topics alter {topic} --set {setting}={}` avoids that.",
+            replicas - 1
+        ));
+    }
 }
 
 /// Returns when all moves are complete. `rate` limits the bytes per second that each broker copies.

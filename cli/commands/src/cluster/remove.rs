@@ -56,7 +56,9 @@ pub async fn run(cluster: &Cluster, arguments: &Arguments, format: Format) -> an
     }
 
     if arguments.no_wait && removal.is_running().await? {
-        let text = format!("node {node} has no replicas and no vote: stop it, and run this command again");
+        let text = format!(
+            "node {node} has no replicas and no vote: stop it, keep its disk, and run this command again"
+        );
         return output::done(format, text, &json!({"node": node.0, "removed": false}));
     }
 
@@ -76,7 +78,7 @@ impl Removal<'_> {
             "node {node} is the only voter: first start a controller with controller.quorum.auto.join.enable=true"
         );
 
-        let metadata = self.cluster.metadata(None).await?;
+        let metadata = nodes::all_topics(self.cluster).await?;
         if let Some(broker) = metadata.brokers.first() {
             let settings = self.cluster.configs(&ConfigResource::Broker(broker.id)).await?;
             let control = settings.iter().find(|entry| entry.name == keys::KLAMM_CONTROL_LISTENER.name);
@@ -98,7 +100,7 @@ impl Removal<'_> {
     async fn drain(&self) -> anyhow::Result<Attempt<()>> {
         let (cluster, node) = (self.cluster, self.node);
         let running = cluster.reassignments().await?;
-        let metadata = cluster.metadata(None).await?;
+        let metadata = nodes::all_topics(cluster).await?;
 
         let mut own = metadata.partitions().filter(|(_, one)| one.replicas.contains(&node)).peekable();
         if own.peek().is_none() {
@@ -184,7 +186,7 @@ impl Removal<'_> {
 
         Ok(match self.drain().await? {
             Attempt::Done(()) if is_running => {
-                Attempt::Wait(format!("Stop node {} now. It has no replicas and no vote.", self.node))
+                Attempt::Wait(format!("Stop node {} now, and keep its disk until it is removed.", self.node))
             }
             attempt => attempt,
         })
