@@ -15,7 +15,7 @@ from pathlib import Path
 from threading import Event
 
 from confluent_kafka import Producer
-from harness.klamm import klamm
+from harness.klamm import Cluster, klamm
 from harness.processes import PROGRAMS, Process, eventually, http, ports
 
 GUIDE = (Path(__file__).parents[2] / "docs/guides/systemd.md").read_text()
@@ -48,7 +48,7 @@ class Servers:
 
     def format(self, node, *options, programs=PROGRAMS):
         command = [programs / "klamm-broker", "format", "--config", self.file(node), CLUSTER_ID, *options]
-        subprocess.run(command, check=True)
+        return subprocess.check_output(command, text=True)
 
     def start(self, node, programs=PROGRAMS):
         command = [programs / "klamm-broker", "--config", self.file(node)]
@@ -195,3 +195,60 @@ def test_a_cluster_is_upgraded_repaired_and_moved_to_other_servers(tmp_path):
         assert servers.services[4].stop() == 0
         assert servers.query("cluster remove 4") == {"node": 4, "removed": True}
         servers.wait_for([1, 3, 5])
+
+
+def start_voters(servers, nodes):
+    for node in nodes:
+        servers.configure(node, f"zone-{node}")
+        servers.format(node)
+        servers.start(node)
+    for node in nodes:
+        servers.wait_ready(node)
+
+
+def test_a_lost_disk_that_is_formatted_like_the_first_one_elects_nobody(tmp_path):
+    servers = Servers(tmp_path)
+    start_voters(servers, (1, 2, 3))
+    servers.services[3].kill()
+    eventually("a topic is created", lambda: servers.run("topics create orders --if-not-exists"), 60)
+
+    # Only node 1 has the topic now. Node 3 runs again, and has no leader.
+    servers.services[1].kill()
+    servers.services[2].kill()
+    shutil.rmtree(servers.disk(2))
+    servers.start(3)
+    servers.services[3].wait_for_port(servers.ports[3]["9090"])
+    assert "runs already" in servers.format(2)
+
+    servers.start(2)
+    servers.services[2].wait_for_port(servers.ports[2]["9090"])
+    servers.start(1)
+    eventually("node 2 votes", lambda: any("has become a voter" in one.output() for one in servers.services.values()))
+    servers.wait_ready(2)
+    assert "orders" in servers.run("topics").stdout
+
+    # Containers format at each start.
+    assert "already formatted" in servers.format(2)
+
+
+def test_a_disk_of_another_cluster_is_formatted_as_an_initial_voter(tmp_path):
+    servers = Servers(tmp_path)
+    start_voters(servers, (1, 2))
+    servers.configure(3, "zone-3")
+    command = [PROGRAMS / "klamm-broker", "format", "--config", servers.file(3), "--cluster-id=another"]
+    assert "runs already" not in subprocess.check_output(command, text=True)
+
+
+def test_a_user_who_cannot_see_all_topics_removes_no_node(tmp_path):
+    settings = {
+        "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+        "allow.everyone.if.no.acl.found": "true",
+    }
+    cluster = Cluster(tmp_path, 3, settings).start()
+    klamm("topics", "create", "pay", "-p", "3", "-r", "1", "-b", cluster.bootstrap)
+    klamm("acls", "add", "--allow-principal=owner", "--topic=pay", "--operation=Read", "-b", cluster.bootstrap)
+    eventually("the topic is hidden", lambda: "pay" not in klamm("topics", "-b", cluster.bootstrap).stdout)
+
+    for command in ("can-restart", "remove"):
+        refused = klamm("cluster", command, "3", "-b", cluster.bootstrap, check=False)
+        assert refused.returncode == 1 and "Describe on all topics" in refused.stderr, refused

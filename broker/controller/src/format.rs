@@ -61,7 +61,9 @@ pub fn format_with_users(
             identity => identity?,
         };
         if let Some(meta) = &identity {
-            check_identity(&directory, meta, settings, cluster_id, chosen)?;
+            // A node that has joined with a new disk is still in the list, with the id of its first disk.
+            let is_founder = exists(world.disk.as_ref(), &directory.join(BOOTSTRAP));
+            check_identity(&directory, meta, settings, cluster_id, chosen.filter(|_| is_founder))?;
             continue;
         }
         // An earlier call may have stopped in the middle. Its directory has no logs yet: the broker creates the first one.
@@ -179,7 +181,7 @@ pub(super) fn first_records(
     let snapshot =
         directory.join(metadata_log::partition().to_string()).join(SnapshotId::BOOTSTRAP.file_name());
     for path in [snapshot, directory.join(BOOTSTRAP)] {
-        if disk.open_to_read(&path).is_err_and(|error| error.kind() == std::io::ErrorKind::NotFound) {
+        if !exists(disk, &path) {
             continue;
         }
 
@@ -189,6 +191,11 @@ pub(super) fn first_records(
         }
     }
     Ok(bootstrap_records(release))
+}
+
+/// True also for a file that cannot be opened.
+fn exists(disk: &dyn Disk, file: &Path) -> bool {
+    !disk.open_to_read(file).is_err_and(|error| error.kind() == std::io::ErrorKind::NotFound)
 }
 
 fn credential_records(user: &NewUser) -> Vec<Record> {
