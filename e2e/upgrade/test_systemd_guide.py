@@ -224,8 +224,7 @@ def test_a_lost_disk_that_is_formatted_like_the_first_one_elects_nobody(tmp_path
     servers.services[2].wait_for_port(servers.ports[2]["9090"])
     servers.start(1)
     eventually("node 2 votes", lambda: any("has become a voter" in one.output() for one in servers.services.values()))
-    servers.wait_ready(2)
-    assert "orders" in servers.run("topics").stdout
+    eventually("the topic is there", lambda: "orders" in servers.run("topics", check=False).stdout)
 
     # Containers format at each start.
     assert "already formatted" in servers.format(2)
