@@ -620,4 +620,6 @@ def test_a_cascade_each_second_at_most_doubles_the_load(tmp_path, kind):
 
     assert last_repairs(pipelines["auto"].worker), "no repair has run between the cascades"
     assert auto <= 2 * manual
-    pipelines["auto"].expect()
+
+    # The next repair waits for twice the duration of the last one, which is minutes on a busy machine.
+    eventually("the copy is equal", lambda: pipelines["auto"].expect() is None, seconds=900)

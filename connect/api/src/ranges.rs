@@ -145,7 +145,7 @@ impl HashedTable {
             let cells = Vec::from_iter(self.columns.iter().map(|(name, kind)| mysql_cell(name, kind)));
             // A text above max_allowed_packet is NULL, and must then match nothing. The zone decides about TIMESTAMP.
             // MySQL 9.6 has no MD5.
-            let row = format!("SHA2(IFNULL(CONCAT({}), UUID()), 256)", cells.join(", ',', "));
+            let row = format!("IFNULL(SHA2(CONCAT({}), 256), SHA2(UUID(), 256))", cells.join(", ',', "));
             format!("IFNULL(SUM(CAST(CONV(LEFT({row}, 15), 16, 10) AS UNSIGNED)), 0), @@session.time_zone")
         };
 
