@@ -206,36 +206,25 @@ def start_voters(servers, nodes):
         servers.wait_ready(node)
 
 
-def test_a_lost_disk_that_is_formatted_like_the_first_one_elects_nobody(tmp_path):
+def test_disks_that_are_formatted_like_the_first_ones_are_replaced_one_after_the_other(tmp_path):
     servers = Servers(tmp_path)
     start_voters(servers, (1, 2, 3))
-    servers.services[3].kill()
-    eventually("a topic is created", lambda: servers.run("topics create orders --if-not-exists"), 60)
+    servers.run("topics create orders")
 
-    # Only node 1 has the topic now. Node 3 runs again, and has no leader.
-    servers.services[1].kill()
-    servers.services[2].kill()
-    shutil.rmtree(servers.disk(2))
-    servers.start(3)
-    servers.services[3].wait_for_port(servers.ports[3]["9090"])
-    assert "runs already" in servers.format(2)
+    for node in (3, 2, 1):
+        assert servers.services[node].stop() == 0
+        shutil.rmtree(servers.disk(node))
+        start_voters(servers, [node])
 
-    servers.start(2)
-    servers.services[2].wait_for_port(servers.ports[2]["9090"])
-    servers.start(1)
-    eventually("node 2 votes", lambda: any("has become a voter" in one.output() for one in servers.services.values()))
-    eventually("the topic is there", lambda: "orders" in servers.run("topics", check=False).stdout)
-
-    # Containers format at each start.
-    assert "already formatted" in servers.format(2)
+    servers.wait_for([1, 2, 3])
+    assert "orders" in servers.run("topics").stdout
 
 
-def test_a_disk_of_another_cluster_is_formatted_as_an_initial_voter(tmp_path):
+def test_a_node_that_has_joined_can_be_formatted_at_each_start(tmp_path):
     servers = Servers(tmp_path)
-    start_voters(servers, (1, 2))
-    servers.configure(3, "zone-3")
-    command = [PROGRAMS / "klamm-broker", "format", "--config", servers.file(3), "--cluster-id=another"]
-    assert "runs already" not in subprocess.check_output(command, text=True)
+    servers.configure(1, "zone-a")
+    servers.format(1, "--no-initial-controllers")
+    assert "already formatted" in servers.format(1)
 
 
 def test_a_user_who_cannot_see_all_topics_removes_no_node(tmp_path):
@@ -248,6 +237,7 @@ def test_a_user_who_cannot_see_all_topics_removes_no_node(tmp_path):
     klamm("acls", "add", "--allow-principal=owner", "--topic=pay", "--operation=Read", "-b", cluster.bootstrap)
     eventually("the topic is hidden", lambda: "pay" not in klamm("topics", "-b", cluster.bootstrap).stdout)
 
+    cluster.nodes[2].kill()
     for command in ("can-restart", "remove"):
         refused = klamm("cluster", command, "3", "-b", cluster.bootstrap, check=False)
         assert refused.returncode == 1 and "Describe on all topics" in refused.stderr, refused

@@ -13,7 +13,6 @@ mod driver;
 mod effects;
 mod fencing;
 mod format;
-mod former_voter;
 mod hand_over;
 pub mod hand_over_orders;
 mod image_history;
@@ -40,7 +39,6 @@ pub use channel::{AttemptError, ChannelError, ControllerChannel, ControllerReque
 pub use driver::Driver;
 pub use fencing::{BrokerSessions, HeartbeatConnection};
 pub use format::{directories, format, format_with_users, metadata_directory};
-pub use former_voter::may_have_voted;
 pub use image_history::Publish;
 pub use initial_voters::{BadVoters, InitialVoters};
 pub use kafka_folders::{Obstacle, inspect_folders, last_ran_kafka};

@@ -5,7 +5,7 @@ use crate::{
     Request, Role, SnapshotId, Target, mutants, requests::PendingRequest,
 };
 use klamm_protocol::ErrorCode;
-use klamm_types::{BrokerId, LeaderEpoch, Mono, Now};
+use klamm_types::{BrokerId, LeaderEpoch, Mono, Now, Offset};
 use std::{cmp::Reverse, mem, time::Duration};
 
 impl Quorum {
@@ -229,6 +229,7 @@ impl Quorum {
             || mutants::VoteForShorterLog.active();
         let free = self.state.leader.is_none() && self.state.voted.is_none_or(|voted| voted == candidate);
         up_to_date
+            && !self.may_have_forgotten(log)
             && match &self.role {
                 Role::Unattached | Role::Prospective(_) | Role::Resigned => pre_vote || free,
                 // a candidate has voted for itself
@@ -237,6 +238,16 @@ impl Quorum {
                 // a node that is cut off must not depose a leader that this voter still hears from
                 Role::Follower => pre_vote && !self.fetcher.leader_responded,
             }
+    }
+
+    /// The initial voters have fixed directory ids, so an empty log may be that of a lost disk. Once the cluster has
+    /// records, this voter cannot tell whether the candidate has all that were committed. It votes again when it has
+    /// fetched from a leader. Of two voters, each has all committed records, and the other cannot lead alone.
+    fn may_have_forgotten(&self, candidate: SnapshotId) -> bool {
+        self.log.end() == Offset(0)
+            && candidate.end > Offset(0)
+            && self.voters().len() > 2
+            && !mutants::VoteWithEmptyLog.active()
     }
 
     fn grant(&mut self, now: Now, candidate: ReplicaKey, out: &mut Vec<Effect>) {

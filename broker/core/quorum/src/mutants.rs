@@ -17,6 +17,8 @@ klamm_types::mutants! {
     ConcurrentVoterChanges,
     /// A node with a new disk votes in the name of its old one (KIP-853).
     VoteForFormerDisk,
+    /// A lost disk that is formatted as an initial voter helps to elect a leader that lacks committed records.
+    VoteWithEmptyLog,
     /// A new leader of static voters writes them to the log, without their directory ids.
     LogStaticVoters,
     /// A node that was made the only voter does not write this to its metadata log.

@@ -169,12 +169,10 @@ fn run(arguments: Arguments, log_export: &LogLayer) -> anyhow::Result<()> {
             }
             Some(Command::Format { cluster_id, voters, add_scram, release_version, .. }) => {
                 settings.release = release_version.map_or(settings.release, ReleaseVersion::release);
-                format(&settings, cluster_id, &voters.initial(&settings, node.as_ref())?, &add_scram).await
+                format(&settings, cluster_id, &voters.initial(&settings, node.as_ref())?, &add_scram)
             }
             _ => {
-                if let Some(node) = &node {
-                    format_once(node).await?;
-                }
+                node.as_ref().map(format_once).transpose()?;
                 check::folders(&settings)?;
                 serve(settings, files_max, log_export, node.is_some()).await
             }
@@ -195,15 +193,15 @@ fn read_file(arguments: &Arguments, notes: &mut Vec<String>) -> anyhow::Result<S
 }
 
 /// Formats the directories that are new, as Kafka's images do at each start.
-async fn format_once(node: &Node) -> anyhow::Result<()> {
+fn format_once(node: &Node) -> anyhow::Result<()> {
     node.notes.iter().for_each(|note| tracing::warn!("{note}"));
     let directory = controller::metadata_directory(&node.settings);
-    let formatted = async {
+    let formatted = || {
         let known = LogDir::identity(real::world().disk.as_ref(), &directory)?;
         let default = known.is_none().then(|| Environment::CLUSTER_ID.to_owned());
-        format(&node.settings, node.cluster_id.clone().or(default), &node.voters, &[]).await
+        format(&node.settings, node.cluster_id.clone().or(default), &node.voters, &[])
     };
-    formatted.await.map_err(|error| match format!("{error:#}").contains("Permission denied") {
+    formatted().map_err(|error| match format!("{error:#}").contains("Permission denied") {
         true => error
             .context("the volume or file belongs to another user; set `user` of the container to its owner"),
         false => error,
@@ -224,7 +222,7 @@ fn check_start(settings: &Settings) -> anyhow::Result<()> {
     }
 }
 
-async fn format(
+fn format(
     settings: &Settings,
     cluster_id: Option<String>,
     initial: &InitialVoters,
@@ -236,7 +234,6 @@ async fn format(
     let users: Vec<NewUser> = users.iter().map(user).collect::<anyhow::Result<_>>()?;
     // Without --cluster-id a formatted directory keeps its cluster.
     let known = LogDir::identity(world.disk.as_ref(), &controller::metadata_directory(settings))?;
-    let is_new = known.is_none();
     let cluster_id = match cluster_id.or_else(|| known.map(|meta| meta.cluster_id)) {
         Some(id) => id,
         None if *initial == InitialVoters::None => {
@@ -247,12 +244,7 @@ async fn format(
         }
         None => controller::random_id(&world).to_string(),
     };
-    let formatted = if is_new && controller::may_have_voted(&world, settings, &cluster_id, initial).await {
-        println!("cluster {cluster_id} runs already: this node joins it, and votes once it has caught up");
-        controller::format(&world, settings, &cluster_id, &InitialVoters::None)?
-    } else {
-        controller::format_with_users(&world, settings, &cluster_id, initial, &users)?
-    };
+    let formatted = controller::format_with_users(&world, settings, &cluster_id, initial, &users)?;
     for directory in &formatted {
         println!("formatted {} for cluster {cluster_id}, node {}", directory.display(), settings.node_id());
     }

@@ -6,6 +6,7 @@ use klamm_client::ClientError;
 use klamm_plan::cluster::{ObservedMember, ObservedQuorum};
 use klamm_protocol::ErrorCode;
 use klamm_sdk::{Cluster, Metadata, Quorum, QuorumReplica};
+use klamm_security::acl::{PatternType, ResourceType};
 use klamm_types::{BrokerId, Str};
 use std::{collections::BTreeSet, time::Duration};
 use tokio::time::{Instant, sleep};
@@ -66,23 +67,28 @@ pub fn members(quorum: &Quorum) -> ObservedQuorum {
     }
 }
 
-/// Fails if ACLs hide a topic, because a node may have its only replica. The log directories show those of a Deny.
+/// Fails if ACLs can hide a topic, because a node may have its only replica. Only an ACL's pattern can make a topic
+/// differ from any other, so one name of each pattern is tried.
 pub async fn all_topics(cluster: &Cluster) -> anyhow::Result<Metadata> {
-    let metadata = cluster.metadata(None).await?;
-    let listed: BTreeSet<&Str> = metadata.topics.iter().map(|topic| &topic.name).collect();
+    let acls = match cluster.acls().await {
+        Err(error) if error.code() == Some(ErrorCode::SecurityDisabled) => Vec::new(),
+        acls => acls?,
+    };
+    let patterns =
+        acls.into_iter().map(|acl| acl.pattern).filter(|one| one.resource_type == ResourceType::Topic);
+    let names = patterns.map(|pattern| match pattern.pattern_type {
+        PatternType::Prefixed => format!("{}{ANY_TOPIC}", pattern.name).into(),
+        _ => pattern.name,
+    });
+    let names: BTreeSet<Str> = names.chain([ANY_TOPIC.into()]).collect();
 
-    let stored = cluster.log_dirs().await?.into_iter().flat_map(|directory| directory.replicas.into_keys());
-    let mut unlisted: BTreeSet<Str> =
-        stored.map(|(topic, _)| topic).filter(|topic| !listed.contains(topic)).collect();
-    unlisted.insert(ANY_TOPIC.into());
-
-    let refused = cluster.metadata(Some(&Vec::from_iter(unlisted))).await?.refused;
+    let refused = cluster.metadata(Some(&Vec::from_iter(names))).await?.refused;
     ensure!(
         refused.values().all(|code| *code != ErrorCode::TopicAuthorizationFailed),
         "ACLs can hide topics from this user, and the node may have their only replicas: this command needs Describe \
          on all topics"
     );
-    Ok(metadata)
+    Ok(cluster.metadata(None).await?)
 }
 
 /// Returns true for a member of the quorum, and for a registered broker.

@@ -23,6 +23,12 @@ fn replace_disk(node: &Node) {
     node.lose_volume();
 }
 
+/// As a container does with an empty volume.
+fn format_as_at_first(node: &Node) {
+    node.host.kill();
+    node.host.replace_disk();
+}
+
 fn count_voters(node: &Node) -> usize {
     node.broker().unwrap().controller.quorum().voters().len()
 }
@@ -74,7 +80,7 @@ async fn disk_is_lost_twice(simulation: Simulation) -> Result<(), Violation> {
 
 /// Two voters commit a topic. One of them loses its disk, and the other crashes. The third voter and the empty node
 /// must not form a quorum, because neither has the topic.
-async fn last_copy_is_away(simulation: Simulation) -> Result<(), Violation> {
+async fn last_copy_is_away(simulation: Simulation, replace_disk: fn(&Node)) -> Result<(), Violation> {
     let (setup, invariants) = start(&simulation, 3, "").await;
     let (leader, victim, behind) = (setup.node(1), setup.node(2), setup.node(3));
     behind.host.kill();
@@ -162,7 +168,12 @@ fn a_vote_outlasts_a_second_disk_and_an_election() {
 
 #[test]
 fn an_empty_node_elects_nobody() {
-    check(last_copy_is_away, mutants::VoteForFormerDisk);
+    check(|simulation| last_copy_is_away(simulation, replace_disk), mutants::VoteForFormerDisk);
+}
+
+#[test]
+fn an_empty_node_with_its_first_directory_id_elects_nobody() {
+    check(|simulation| last_copy_is_away(simulation, format_as_at_first), mutants::VoteWithEmptyLog);
 }
 
 #[test]
