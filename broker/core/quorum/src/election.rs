@@ -103,7 +103,7 @@ impl Quorum {
         let rejections = campaign.rejected.union(&campaign.dead);
         let rejected =
             rejections.filter(|key| voters.contains(**key) && !campaign.granted.contains(key)).count();
-        if granted >= voters.majority() {
+        if granted >= voters.majority() && self.may_elect(self.log_end()) {
             match mem::replace(&mut self.role, Role::Unattached) {
                 Role::Candidate(campaign) => self.lead(now, campaign.granted, out),
                 _ => self.start_election(now, out),
@@ -198,6 +198,9 @@ impl Quorum {
     ) {
         let mut error = ErrorCode::None;
         let mut granted = false;
+        if let Some(refill) = &mut self.refill {
+            refill.hear(candidate.id, log);
+        }
         if !self.is_me(voter) {
             error = ErrorCode::InvalidVoterKey;
         } else if epoch < self.state.epoch {
@@ -210,6 +213,7 @@ impl Quorum {
             granted = self.would_grant(candidate, log, pre_vote);
             if granted && !pre_vote {
                 self.grant(now, candidate, out);
+                self.refill.take_if(|_| log.end == Offset(0)); // it founds the cluster
             } else if !pre_vote {
                 // Kafka 3.9 has no pre-votes. Its candidate with a short log starts epoch after epoch, and no better
                 // candidate would ever stand if each of them restarted the timer.
@@ -229,7 +233,7 @@ impl Quorum {
             || mutants::VoteForShorterLog.active();
         let free = self.state.leader.is_none() && self.state.voted.is_none_or(|voted| voted == candidate);
         up_to_date
-            && !self.may_have_forgotten(log)
+            && self.may_elect(log)
             && match &self.role {
                 Role::Unattached | Role::Prospective(_) | Role::Resigned => pre_vote || free,
                 // a candidate has voted for itself
@@ -238,16 +242,6 @@ impl Quorum {
                 // a node that is cut off must not depose a leader that this voter still hears from
                 Role::Follower => pre_vote && !self.fetcher.leader_responded,
             }
-    }
-
-    /// The initial voters have fixed directory ids, so an empty log may be that of a lost disk. Once the cluster has
-    /// records, this voter cannot tell whether the candidate has all that were committed. It votes again when it has
-    /// fetched from a leader. Of two voters, each has all committed records, and the other cannot lead alone.
-    fn may_have_forgotten(&self, candidate: SnapshotId) -> bool {
-        self.log.end() == Offset(0)
-            && candidate.end > Offset(0)
-            && self.voters().len() > 2
-            && !mutants::VoteWithEmptyLog.active()
     }
 
     fn grant(&mut self, now: Now, candidate: ReplicaKey, out: &mut Vec<Effect>) {

@@ -26,6 +26,7 @@ pub(crate) struct PendingFetch {
 impl Quorum {
     pub(crate) fn lead(&mut self, now: Now, granted: BTreeSet<ReplicaKey>, out: &mut Vec<Effect>) {
         let epoch = self.state.epoch;
+        self.refill = None;
         // as in Kafka, the vote is not stored once this node is the leader
         self.set_state(crate::ElectionState { epoch, leader: Some(self.me.id), voted: None }, out);
         let voters = self.voters().clone();

@@ -17,6 +17,7 @@ mod message;
 pub mod mutants;
 mod pace;
 mod quorum;
+mod refill;
 mod requests;
 mod role;
 mod shape;

@@ -3,7 +3,7 @@
 use crate::{
     After, Answer, Body, ControlRecord, Effect, ElectionState, Endpoint, Event, InvalidEvent, LogShape,
     Payload, ReplicaKey, RequestId, Role, SnapshotId, SnapshotPolicy, Timeouts, VoterHistory, Voters,
-    following::Fetcher, pace::Pace, requests::PendingRequest, snapshot::SinceSnapshot,
+    following::Fetcher, pace::Pace, refill::Refill, requests::PendingRequest, snapshot::SinceSnapshot,
     static_voters::with_own_directory,
 };
 use klamm_protocol::ErrorCode;
@@ -55,6 +55,8 @@ pub struct Quorum {
     /// The timeouts of `pace` at the last event.
     pub(crate) timeouts: Timeouts,
     pub(crate) fetcher: Fetcher,
+    /// Present from a start with an empty log until this node has caught up.
+    pub(crate) refill: Option<Refill>,
     /// Controller listeners that the leader reported. They may be newer than those in `voters`.
     pub(crate) leader_endpoints: Vec<Endpoint>,
     /// Election or fetch timeout of the present role.
@@ -86,6 +88,7 @@ impl Quorum {
             pace: Pace::new(start.timeouts),
             timeouts: start.timeouts,
             fetcher: Fetcher::new(now.mono, start.bootstrap),
+            refill: (start.log.end() == Offset(0)).then(Refill::default),
             leader_endpoints: Vec::new(),
             timer: now.mono,
             pending_requests: BTreeMap::new(),

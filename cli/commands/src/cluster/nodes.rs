@@ -13,8 +13,8 @@ use tokio::time::{Instant, sleep};
 
 const INTERVAL: Duration = Duration::from_millis(500);
 
-/// Stands for any topic in a check of the user's permissions.
-const ANY_TOPIC: &str = "klamm-any-topic";
+/// No topic has this character, so only the ACLs for all names apply to it.
+const ANY_TOPIC: &str = "*";
 
 pub enum Attempt<T> {
     Done(T),

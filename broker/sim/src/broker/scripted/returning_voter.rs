@@ -110,6 +110,28 @@ async fn majority_returns_empty(simulation: Simulation) -> Result<(), Violation>
     invariants.result()
 }
 
+/// Two of three disks are lost, and formatted as at first. The survivor is the only one that can be elected.
+async fn majority_is_formatted_again(simulation: Simulation) -> Result<(), Violation> {
+    let setup = Setup::start_with_layout(
+        &simulation,
+        Layout { brokers: 3, ..Layout::single(Durability::Replicated) },
+    )
+    .await;
+    setup.create_topic("delete").await;
+    simulation.sleep(SETTLE).await;
+    let (leader, _) = setup.quorum().await;
+    let lost = setup.others(setup.others(leader)[0]);
+
+    lost.iter().for_each(|node| format_as_at_first(node));
+    simulation.sleep(SETTLE).await;
+    lost.iter().for_each(|node| node.host.restart());
+    simulation.sleep(SETTLE).await;
+
+    let has_topic =
+        |node: &Node| node.broker().is_some_and(|one| one.metadata.image().topic(TOPIC).is_some());
+    require(setup.cluster.nodes.iter().all(has_topic), "the empty nodes have outvoted the survivor")
+}
+
 /// Of five voters, one is down for good while another returns empty.
 async fn disk_is_lost_beside_a_dead_voter(simulation: Simulation) -> Result<(), Violation> {
     let (setup, invariants) = start(&simulation, 5, "").await;
@@ -174,6 +196,11 @@ fn an_empty_node_elects_nobody() {
 #[test]
 fn an_empty_node_with_its_first_directory_id_elects_nobody() {
     check(|simulation| last_copy_is_away(simulation, format_as_at_first), mutants::VoteWithEmptyLog);
+}
+
+#[test]
+fn empty_initial_voters_elect_the_survivor() {
+    check_passes(majority_is_formatted_again, 6);
 }
 
 #[test]

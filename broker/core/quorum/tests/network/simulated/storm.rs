@@ -58,12 +58,17 @@ impl Network {
     }
 
     /// The disk of a node may be lost if the other voters are a majority in every set of voters that may be effective.
+    /// A voter that has never caught up counts as lost, because it cannot know that it is not.
     fn may_lose_disk(&self, node: usize) -> bool {
         let keys: Vec<_> = self.nodes.iter().map(|node| node.disk.key).collect();
+        let has_caught_up = |one: &&Node| {
+            one.disk.durable > Offset(0) && !one.machine.as_ref().is_some_and(Quorum::is_refilling)
+        };
+        let intact: Vec<_> = self.nodes.iter().filter(has_caught_up).map(|one| one.disk.key).collect();
         self.nodes.iter().all(|one| {
             let history = one.disk.voters();
             let voters = history.latest();
-            let lost = voters.iter().filter(|voter| !keys.contains(&voter.key)).count();
+            let lost = voters.iter().filter(|voter| !intact.contains(&voter.key)).count();
             !voters.contains(keys[node]) || (voters.len() >= 3 && lost == 0)
         }) && self.nodes[node].disk.state.is_some()
     }
