@@ -314,6 +314,7 @@ const ofSecuredCluster = {
     }
     await cluster.klamm('users', 'delete', 'changed')
     await cluster.admin.deleteTopics({ topics: ['tails'] })
+    await cluster.connect() // KafkaJS's producer would ask for the deleted topic with each new one
   },
 
   async 'the question warns about the own account'(browser) {
