@@ -121,6 +121,7 @@ impl Controller {
             bytes_since_snapshot: recovered.bytes_since_snapshot,
             policy: policy(settings),
             bootstrap: quorum_clients.bootstrap_count(),
+            trusts_empty_log: settings.read(keys::KLAMM_QUORUM_TRUST_EMPTY_LOG),
             seed: world.random_u64(),
         };
         let quorum = Quorum::new(world.clock.now(), start);

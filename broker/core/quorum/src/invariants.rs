@@ -115,6 +115,7 @@ mod tests {
             policy: SnapshotPolicy { bytes: u64::MAX, interval: None },
             timeouts: Timeouts::new(second, second, second, second),
             bootstrap: 0,
+            trusts_empty_log: false,
             seed: 0,
         };
         let mut quorum = Quorum::new(Now::default(), start);

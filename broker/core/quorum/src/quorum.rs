@@ -33,6 +33,8 @@ pub struct Start {
     pub timeouts: Timeouts,
     /// Number of addresses in `controller.quorum.bootstrap.servers`.
     pub bootstrap: usize,
+    /// `klamm.quorum.trust.empty.log`: a voter with an empty log votes like any other, as in Kafka.
+    pub trusts_empty_log: bool,
     /// Seed of random timeouts, which keep voters from starting elections at the same time.
     pub seed: u64,
 }
@@ -88,7 +90,7 @@ impl Quorum {
             pace: Pace::new(start.timeouts),
             timeouts: start.timeouts,
             fetcher: Fetcher::new(now.mono, start.bootstrap),
-            refill: (start.log.end() == Offset(0)).then(Refill::default),
+            refill: (start.log.end() == Offset(0) && !start.trusts_empty_log).then(Refill::default),
             leader_endpoints: Vec::new(),
             timer: now.mono,
             pending_requests: BTreeMap::new(),

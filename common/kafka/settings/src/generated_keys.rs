@@ -274,6 +274,8 @@ pub const KLAMM_OTLP_SIGNALS: Key<Str> =
     Key::new("klamm.otlp.signals", Some("metrics,logs,traces"));
 pub const KLAMM_OTLP_TRUST_FILE: Key<Option<Str>> =
     Key::new("klamm.otlp.trust.file", None);
+pub const KLAMM_QUORUM_TRUST_EMPTY_LOG: Key<bool> =
+    Key::new("klamm.quorum.trust.empty.log", Some("false"));
 pub const KLAMM_REGISTRY_ALLOWED_HOSTS: Key<Option<Str>> =
     Key::new("klamm.registry.allowed.hosts", None);
 pub const KLAMM_REGISTRY_LISTENER: Key<Option<Str>> =
@@ -798,6 +800,7 @@ pub(crate) fn read_all(settings: &crate::Settings) {
     let _ = settings.read(KLAMM_OTLP_RESOURCE_ATTRIBUTES);
     let _ = settings.read(KLAMM_OTLP_SIGNALS);
     let _ = settings.read(KLAMM_OTLP_TRUST_FILE);
+    let _ = settings.read(KLAMM_QUORUM_TRUST_EMPTY_LOG);
     let _ = settings.read(KLAMM_REGISTRY_ALLOWED_HOSTS);
     let _ = settings.read(KLAMM_REGISTRY_LISTENER);
     let _ = settings.read(KLAMM_REGISTRY_SECURITY_LISTENER);

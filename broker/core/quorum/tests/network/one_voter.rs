@@ -47,6 +47,7 @@ fn start() -> Start {
             Duration::from_millis(20),
         ),
         bootstrap: 0,
+        trusts_empty_log: false,
         seed: 1,
     }
 }

@@ -50,6 +50,7 @@ impl Network {
             policy: SnapshotPolicy { bytes: u64::MAX, interval: None },
             timeouts: Timeouts::new(millis(300), millis(600), millis(200), millis(20)),
             bootstrap: 0,
+            trusts_empty_log: false,
             seed: id as u64,
         };
         self.nodes.insert(id, Quorum::new(self.now, start));

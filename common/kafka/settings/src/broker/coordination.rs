@@ -230,6 +230,12 @@ pub(super) const QUORUM: &[ConfigDef] = &[
          operator.",
     )
     .differs("unless it is set to false, a voter that returns with a new disk gets its vote back"),
+    flag(
+        "klamm.quorum.trust.empty.log",
+        "false",
+        "Lets a voter with an empty metadata log vote before it has heard from all voters, as in Kafka. If it has \
+         lost its disk, it can then elect a controller that lacks topics, users and ACLs.",
+    ),
     list("controller.quorum.bootstrap.servers", "", Any, "Comma-separated host:port addresses of controllers, through which a node finds the metadata quorum."),
     int(
         "controller.quorum.election.backoff.max.ms",

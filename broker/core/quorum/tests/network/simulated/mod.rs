@@ -327,6 +327,7 @@ impl Network {
             policy: SnapshotPolicy { bytes: 300, interval: None },
             timeouts: Timeouts::new(millis(300), FETCH_TIMEOUT, millis(200), millis(20)),
             bootstrap,
+            trusts_empty_log: false,
             seed,
         };
         one.committed = one.disk.begin().end;
