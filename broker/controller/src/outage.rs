@@ -52,6 +52,15 @@ impl OutageWatch {
             return;
         };
         let (seconds, epoch, role) = (lasted.as_secs(), quorum.epoch().0, role_name(quorum.role()));
+        let voters = Vec::from_iter(quorum.awaited_voters().iter().map(|id| id.0));
+        if !voters.is_empty() && report != Report::Ended {
+            tracing::warn!(
+                ?voters,
+                "this voter has started with an empty metadata log, and elects no leader without these voters. Start \
+                 them. If they are gone for good, restart this node once with klamm.quorum.trust.empty.log=true"
+            );
+        }
+
         match report {
             Report::Unreachable { errors } => {
                 tracing::warn!(seconds, epoch, role, errors, "this node cannot reach the metadata quorum");

@@ -54,7 +54,7 @@ mod tests {
     #[test]
     fn no_flipped_bit_changes_the_epoch_or_the_vote() {
         let voted = Some(ReplicaKey { id: BrokerId(2), directory: DirectoryId(Uuid([7; 16])) });
-        let state = ElectionState { epoch: LeaderEpoch(35), leader: None, voted };
+        let state = ElectionState { epoch: LeaderEpoch(35), leader: None, voted, is_refilling: true };
         let text = format(state);
         assert_eq!(ElectionState::from_json(&text), Ok(state), "earlier versions read it");
         assert_eq!(parse(state.to_json().as_bytes()), Ok(state), "their files have no copy");

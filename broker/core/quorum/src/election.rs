@@ -61,7 +61,7 @@ impl Quorum {
             self.wait_for_leader(now);
             return self.role = Role::Resigned; // an only voter that is unattached would try again at once
         };
-        self.set_state(ElectionState { epoch, leader: None, voted: Some(self.me) }, out);
+        self.set_state(ElectionState { epoch, leader: None, voted: Some(self.me), ..self.state }, out);
         self.role = Role::Candidate(Campaign { granted: [self.me].into(), ..Campaign::default() });
         self.timer = now.mono.plus(self.jittered(self.timeouts.election));
         self.request_votes(now, false, out);
@@ -212,8 +212,8 @@ impl Quorum {
             }
             granted = self.would_grant(candidate, log, pre_vote);
             if granted && !pre_vote {
-                self.grant(now, candidate, out);
                 self.refill.take_if(|_| log.end == Offset(0)); // it founds the cluster
+                self.grant(now, candidate, out);
             } else if !pre_vote {
                 // Kafka 3.9 has no pre-votes. Its candidate with a short log starts epoch after epoch, and no better
                 // candidate would ever stand if each of them restarted the timer.
@@ -257,7 +257,7 @@ impl Quorum {
     /// Moves to `epoch`, whose leader is unknown.
     pub(crate) fn unattach(&mut self, now: Now, epoch: LeaderEpoch, out: &mut Vec<Effect>) {
         self.yield_leadership(out);
-        self.set_state(ElectionState { epoch, leader: None, voted: None }, out);
+        self.set_state(ElectionState { epoch, leader: None, voted: None, ..self.state }, out);
         self.wait_for_leader(now);
     }
 
@@ -279,7 +279,7 @@ impl Quorum {
     ) {
         self.yield_leadership(out);
         let voted = self.state.voted.filter(|_| epoch == self.state.epoch);
-        self.set_state(ElectionState { epoch, leader: Some(leader), voted }, out);
+        self.set_state(ElectionState { epoch, leader: Some(leader), voted, ..self.state }, out);
         self.role = Role::Follower;
         self.leader_endpoints = endpoints;
         self.timer = now.mono.plus(self.timeouts.fetch);

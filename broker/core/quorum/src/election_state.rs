@@ -18,6 +18,8 @@ pub struct ElectionState {
     pub leader: Option<BrokerId>,
     /// Vote of this replica in the epoch. A leader does not store its own.
     pub voted: Option<ReplicaKey>,
+    /// The log was empty at a start, and has not caught up since. Kafka ignores the field, which is absent if false.
+    pub is_refilling: bool,
 }
 
 /// The file is no valid `quorum-state`.
@@ -32,8 +34,9 @@ impl ElectionState {
     pub fn to_json(&self) -> String {
         let voted =
             self.voted.unwrap_or(ReplicaKey { id: BrokerId::NONE, directory: DirectoryId::default() });
+        let refilling = if self.is_refilling { "\"refilling\":true," } else { "" };
         format!(
-            "{{\"leaderId\":{},\"leaderEpoch\":{},\"votedId\":{},\"votedDirectoryId\":\"{}\",\"data_version\":1}}",
+            "{{{refilling}\"leaderId\":{},\"leaderEpoch\":{},\"votedId\":{},\"votedDirectoryId\":\"{}\",\"data_version\":1}}",
             self.leader.unwrap_or(BrokerId::NONE),
             self.epoch,
             voted.id,
@@ -65,6 +68,7 @@ impl ElectionState {
             epoch,
             leader: some(number("leaderId")?),
             voted: some(number("votedId")?).map(|id| ReplicaKey { id, directory }),
+            is_refilling: file.get("refilling").is_some(),
         })
     }
 }
@@ -77,7 +81,12 @@ mod tests {
     fn reads_and_writes_the_format_of_kafka() {
         // written by Kafka 4.3.1
         let text = r#"{"leaderId":0,"leaderEpoch":1,"votedId":-1,"votedDirectoryId":"AAAAAAAAAAAAAAAAAAAAAA","data_version":1}"#;
-        let state = ElectionState { epoch: LeaderEpoch(1), leader: Some(BrokerId(0)), voted: None };
+        let state = ElectionState {
+            epoch: LeaderEpoch(1),
+            leader: Some(BrokerId(0)),
+            voted: None,
+            is_refilling: false,
+        };
         assert_eq!(ElectionState::from_json(text), Ok(state));
         assert_eq!(state.to_json(), text);
         let directory = DirectoryId(Uuid(*b"0123456789abcdef"));
@@ -93,7 +102,7 @@ mod tests {
         let voted = Some(ReplicaKey { id: BrokerId(2), directory: DirectoryId::default() });
         assert_eq!(
             ElectionState::from_json(text),
-            Ok(ElectionState { epoch: LeaderEpoch(4), leader: None, voted })
+            Ok(ElectionState { epoch: LeaderEpoch(4), leader: None, voted, is_refilling: false })
         );
     }
 

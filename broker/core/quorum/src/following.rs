@@ -327,7 +327,9 @@ impl Quorum {
     /// Advances the high watermark to that of the leader, as far as the log is durable here.
     pub(crate) fn commit_leader_high_watermark(&mut self, out: &mut Vec<Effect>) {
         if let (Role::Follower, Some(end)) = (&self.role, self.fetcher.leader_high_watermark) {
-            self.refill.take_if(|_| end <= self.durable);
+            if self.refill.take_if(|_| end <= self.durable).is_some() {
+                self.set_state(self.state, out);
+            }
             let end = end.min(self.durable);
             if end > self.log.start() {
                 self.commit(end, out);

@@ -28,7 +28,10 @@ impl Quorum {
         let epoch = self.state.epoch;
         self.refill = None;
         // as in Kafka, the vote is not stored once this node is the leader
-        self.set_state(crate::ElectionState { epoch, leader: Some(self.me.id), voted: None }, out);
+        self.set_state(
+            crate::ElectionState { epoch, leader: Some(self.me.id), voted: None, ..self.state },
+            out,
+        );
         let voters = self.voters().clone();
         let mut records = vec![ControlRecord::LeaderChange {
             leader: self.me.id,

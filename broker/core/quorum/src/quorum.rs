@@ -73,6 +73,7 @@ impl Quorum {
     #[must_use]
     pub fn new(now: Now, start: Start) -> Self {
         let mut state = start.state.unwrap_or_default();
+        let is_refilling = (state.is_refilling || start.log.end() == Offset(0)) && !start.trusts_empty_log;
         if state.epoch < start.log.last_epoch() {
             state = ElectionState { epoch: start.log.last_epoch(), ..ElectionState::default() };
         }
@@ -90,7 +91,7 @@ impl Quorum {
             pace: Pace::new(start.timeouts),
             timeouts: start.timeouts,
             fetcher: Fetcher::new(now.mono, start.bootstrap),
-            refill: (start.log.end() == Offset(0) && !start.trusts_empty_log).then(Refill::default),
+            refill: is_refilling.then(Refill::default),
             leader_endpoints: Vec::new(),
             timer: now.mono,
             pending_requests: BTreeMap::new(),
@@ -98,6 +99,9 @@ impl Quorum {
             random: start.seed,
             log: start.log,
         };
+        if this.voters().is_only(this.me) {
+            this.refill = None;
+        }
         if start.snapshot.end > Offset(0) {
             this.committed = Some(start.snapshot.end);
         }
@@ -152,6 +156,9 @@ impl Quorum {
     }
 
     pub(crate) fn set_state(&mut self, state: ElectionState, out: &mut Vec<Effect>) {
+        // A node stores its leader before it fetches, so this is on the disk before the first record.
+        let state = ElectionState { is_refilling: self.refill.is_some(), ..state };
+
         if state.epoch > self.state.epoch {
             self.pace.failed_epochs = self.pace.failed_epochs.saturating_add(1);
         }

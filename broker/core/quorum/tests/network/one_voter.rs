@@ -83,8 +83,13 @@ fn the_only_voter_elects_itself_durably() {
     assert_eq!(
         effects,
         [
-            Effect::Persist(ElectionState { epoch, leader: None, voted: Some(me()) }),
-            Effect::Persist(ElectionState { epoch, leader: Some(BrokerId(3)), voted: None }),
+            Effect::Persist(ElectionState { epoch, leader: None, voted: Some(me()), is_refilling: false }),
+            Effect::Persist(ElectionState {
+                epoch,
+                leader: Some(BrokerId(3)),
+                voted: None,
+                is_refilling: false
+            }),
             Effect::Append {
                 epoch,
                 base: Offset(0),
@@ -100,7 +105,8 @@ fn the_only_voter_elects_itself_durably() {
 
 #[test]
 fn a_restarted_leader_leads_a_later_epoch() {
-    let state = ElectionState { epoch: LeaderEpoch(4), leader: Some(BrokerId(3)), voted: None };
+    let state =
+        ElectionState { epoch: LeaderEpoch(4), leader: Some(BrokerId(3)), voted: None, is_refilling: false };
     let log = log(&[(LeaderEpoch(4), 50)]);
     let voters = VoterHistory::new(voters(), true);
     let mut quorum = Quorum::new(at(0), Start { state: Some(state), log: log.clone(), voters, ..start() });
@@ -333,7 +339,12 @@ fn a_driver_that_ignores_after_loses_records() {
 #[test]
 fn an_observer_tries_all_bootstrap_addresses() {
     let key = |id| ReplicaKey { id: BrokerId(id), directory: DirectoryId(Uuid([9; 16])) };
-    let state = Some(ElectionState { epoch: LeaderEpoch(5), leader: Some(BrokerId(1)), voted: None });
+    let state = Some(ElectionState {
+        epoch: LeaderEpoch(5),
+        leader: Some(BrokerId(1)),
+        voted: None,
+        is_refilling: false,
+    });
     let voters = VoterHistory::new(Voters::default(), false);
     let mut quorum = Quorum::new(at(0), Start { me: key(4), voters, state, bootstrap: 2, ..start() });
     let mut asked = Vec::new();

@@ -35,16 +35,24 @@ impl Network {
 
     /// Starts a voter whose log has one record of `last_epoch`.
     fn start(&mut self, id: usize, epoch: i32, leader: Option<BrokerId>, last_epoch: i32) {
+        let state = ElectionState { epoch: LeaderEpoch(epoch), leader, ..ElectionState::default() };
+        self.start_with(id, |start| {
+            start.log.append(LeaderEpoch(last_epoch), Offset(1));
+            start.state = Some(state);
+        });
+    }
+
+    /// Without changes, the voter has a new disk.
+    fn start_with(&mut self, id: usize, change: impl FnOnce(&mut Start)) {
         let voter = |id| Voter { key: key(id), endpoints: vec![], kraft_versions: (0, 1) };
-        let (millis, mut log) = (Duration::from_millis, LogShape::default());
-        log.append(LeaderEpoch(last_epoch), Offset(1));
-        let start = Start {
+        let millis = Duration::from_millis;
+        let mut start = Start {
             me: key(id),
             endpoints: vec![],
             voters: VoterHistory::new((0..3).map(voter).collect(), true),
             static_voters: Default::default(),
-            state: Some(ElectionState { epoch: LeaderEpoch(epoch), leader, voted: None }),
-            log,
+            state: None,
+            log: LogShape::default(),
             snapshot: SnapshotId::BOOTSTRAP,
             bytes_since_snapshot: 0,
             policy: SnapshotPolicy { bytes: u64::MAX, interval: None },
@@ -53,6 +61,7 @@ impl Network {
             trusts_empty_log: false,
             seed: id as u64,
         };
+        change(&mut start);
         self.nodes.insert(id, Quorum::new(self.now, start));
     }
 
@@ -130,6 +139,44 @@ impl Network {
     fn follower(&self) -> Option<BrokerId> {
         self.nodes[&0].leader().map(|leader| BrokerId(1 - leader.0))
     }
+}
+
+#[test]
+fn only_all_voters_found_a_cluster_unless_they_trust_their_empty_logs() {
+    for trusts in [false, true] {
+        let mut network = Network::new();
+        (0..2).for_each(|id| network.start_with(id, |start| start.trusts_empty_log = trusts));
+        assert_eq!(network.run(), Ok(()));
+        assert_eq!(network.working_epoch().is_some(), trusts);
+        assert_eq!(network.nodes[&0].awaited_voters(), Vec::from_iter((!trusts).then_some(BrokerId(2))));
+
+        network.start_with(2, |_| ());
+        assert_eq!(network.run(), Ok(()));
+        assert!(network.working_epoch().is_some());
+        assert!(network.nodes.values().all(|one| !one.state().is_refilling));
+    }
+}
+
+#[test]
+fn a_voter_that_restarts_before_it_has_caught_up_elects_no_stale_one() {
+    let mut network = Network::new();
+    network.start_with(0, |_| ());
+    let request =
+        Request::BeginEpoch { epoch: LeaderEpoch(3), leader: BrokerId(2), voter: key(0), endpoints: vec![] };
+    assert_eq!(network.deliver(0, Event::Request { call: OUTSIDE, request }), Ok(()));
+    let stored = ElectionState::from_json(&network.nodes[&0].state().to_json()).ok();
+
+    network.start_with(0, |start| {
+        start.log.append(LeaderEpoch(1), Offset(1));
+        start.state = stored;
+    });
+    network.start(1, 1, None, 1);
+    assert_eq!(network.run(), Ok(()));
+    assert_eq!(network.working_epoch(), None);
+
+    network.start(2, 3, None, 3);
+    assert_eq!(network.run(), Ok(()));
+    assert_eq!(network.nodes[&0].leader(), Some(BrokerId(2)));
 }
 
 #[test]

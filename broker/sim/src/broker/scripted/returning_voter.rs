@@ -110,8 +110,9 @@ async fn majority_returns_empty(simulation: Simulation) -> Result<(), Violation>
     invariants.result()
 }
 
-/// Two of three disks are lost, and formatted as at first. The survivor is the only one that can be elected.
-async fn majority_is_formatted_again(simulation: Simulation) -> Result<(), Violation> {
+/// Two of three disks are lost, and formatted as at first. The survivor is the only one that can be elected, also if it
+/// returns last.
+async fn majority_is_formatted_again(simulation: Simulation, is_late: bool) -> Result<(), Violation> {
     let setup = Setup::start_with_layout(
         &simulation,
         Layout { brokers: 3, ..Layout::single(Durability::Replicated) },
@@ -120,12 +121,22 @@ async fn majority_is_formatted_again(simulation: Simulation) -> Result<(), Viola
     setup.create_topic("delete").await;
     simulation.sleep(SETTLE).await;
     let (leader, _) = setup.quorum().await;
-    let lost = setup.others(setup.others(leader)[0]);
+    let survivor = setup.others(leader)[0];
+    let lost = setup.others(survivor);
 
     lost.iter().for_each(|node| format_as_at_first(node));
+    if is_late {
+        survivor.host.kill();
+    }
     simulation.sleep(SETTLE).await;
     lost.iter().for_each(|node| node.host.restart());
     simulation.sleep(SETTLE).await;
+
+    if is_late {
+        require(!has_active_controller(&setup), "the empty nodes have formed a second quorum")?;
+        survivor.host.restart();
+        simulation.sleep(SETTLE).await;
+    }
 
     let has_topic =
         |node: &Node| node.broker().is_some_and(|one| one.metadata.image().topic(TOPIC).is_some());
@@ -200,7 +211,8 @@ fn an_empty_node_with_its_first_directory_id_elects_nobody() {
 
 #[test]
 fn empty_initial_voters_elect_the_survivor() {
-    check_passes(majority_is_formatted_again, 6);
+    check_passes(|simulation| majority_is_formatted_again(simulation, false), 6);
+    check_passes(|simulation| majority_is_formatted_again(simulation, true), 3);
 }
 
 #[test]

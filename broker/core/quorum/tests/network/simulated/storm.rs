@@ -62,7 +62,7 @@ impl Network {
     fn may_lose_disk(&self, node: usize) -> bool {
         let keys: Vec<_> = self.nodes.iter().map(|node| node.disk.key).collect();
         let has_caught_up = |one: &&Node| {
-            one.disk.durable > Offset(0) && !one.machine.as_ref().is_some_and(Quorum::is_refilling)
+            one.disk.durable > Offset(0) && one.disk.state.is_some_and(|state| !state.is_refilling)
         };
         let intact: Vec<_> = self.nodes.iter().filter(has_caught_up).map(|one| one.disk.key).collect();
         self.nodes.iter().all(|one| {
