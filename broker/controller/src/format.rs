@@ -76,6 +76,9 @@ pub fn format_with_users(
         if directory == metadata_directory(settings) {
             format_metadata(world, settings, &directory, &meta, initial, users)?;
         }
+        if chosen.is_some() {
+            LogDir::mark_unregistered(world.disk.as_ref(), &directory)?;
+        }
         // last, because a directory with meta.properties counts as formatted
         LogDir::format(world.disk.as_ref(), &directory, &meta)?;
         formatted.push(directory);

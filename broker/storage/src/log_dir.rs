@@ -26,6 +26,7 @@ use std::{
 use thiserror::Error;
 
 const CLEAN_FILE: &str = ".kafka_cleanshutdown";
+const NEW_FILE: &str = ".klamm-unregistered";
 const LOCK_FILE: &str = ".lock";
 
 /// Reason why a directory cannot be used.
@@ -58,6 +59,7 @@ pub struct LogDir {
     meta: MetaProperties,
     /// Broker epoch at the last shutdown, if that was clean.
     clean: Option<BrokerEpoch>,
+    is_unregistered: bool,
     partitions: Vec<TopicPartition>,
     deleted: Vec<PathBuf>,
     /// Set if the file system ignores case. It is held from the check of a new name until its directory exists.
@@ -113,6 +115,12 @@ impl LogDir {
         written.map_err(|error| OpenError::Io { path: path.to_owned(), reason: error.to_string() })
     }
 
+    /// Records that a directory is empty, although its id may be that of a lost one. Blocks.
+    pub fn mark_unregistered(disk: &dyn Disk, path: &Path) -> Result<(), OpenError> {
+        files::replace(disk, &path.join(NEW_FILE), b"", files::Sync::Now)
+            .map_err(|error| OpenError::Io { path: path.to_owned(), reason: error.to_string() })
+    }
+
     /// Opens and locks a formatted directory. Does not open its logs. Blocks.
     pub fn open(disk: Arc<dyn Disk>, path: &Path) -> Result<Self, OpenError> {
         let Some(meta) = Self::identity(disk.as_ref(), path)? else {
@@ -128,6 +136,7 @@ impl LogDir {
             tracing::warn!(directory = %path.display(), %error, "meta.properties cannot be written again");
         }
         let clean = consume_clean_marker(disk.as_ref(), path).map_err(io)?;
+        let is_unregistered = files::read(disk.as_ref(), &path.join(NEW_FILE)).map_err(io)?.is_some();
         let checkpoints = Checkpoints::read(disk.as_ref(), path).map_err(io)?;
         let small_logs = read_small_logs(disk.as_ref(), path).map_err(io)?;
         let (mut partitions, mut deleted) = (Vec::new(), Vec::new());
@@ -150,6 +159,7 @@ impl LogDir {
             device: Arc::new(device),
             meta,
             clean,
+            is_unregistered,
             partitions,
             deleted,
             new_names: ignores_case.then(Mutex::default),
@@ -166,6 +176,7 @@ impl LogDir {
             device: Arc::new(device),
             meta,
             clean: None,
+            is_unregistered: false,
             partitions: Vec::new(),
             deleted: Vec::new(),
             new_names: None,
@@ -193,6 +204,12 @@ impl LogDir {
     #[must_use]
     pub fn clean_epoch(&self) -> Option<BrokerEpoch> {
         self.clean
+    }
+
+    /// Returns true if it had the mark of [`LogDir::mark_unregistered`] when it was opened.
+    #[must_use]
+    pub fn is_unregistered(&self) -> bool {
+        self.is_unregistered
     }
 
     /// Partitions that the directory contained when it was opened.
@@ -390,6 +407,13 @@ impl Device {
         let text = format_clean_marker(epoch);
         let written = files::replace(self.disk().as_ref(), &path, text.as_bytes(), files::Sync::Now);
         written.map_err(|error| self.handle_error(&path, &error))
+    }
+
+    /// Takes back [`LogDir::mark_unregistered`], before the directory gets its first records. Blocks.
+    pub fn mark_registered(&self) -> Result<(), StorageError> {
+        let (disk, path) = (self.disk(), self.path());
+        let removed = disk.remove_file(&path.join(NEW_FILE)).and_then(|()| disk.sync_directory(path));
+        removed.map_err(|error| self.handle_error(path, &error))
     }
 
     /// Takes back [`Device::mark_clean_shutdown`], before the logs are changed. Blocks.

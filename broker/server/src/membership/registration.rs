@@ -335,6 +335,13 @@ impl RegistrationTask {
         let request = broker_registration(broker, self.broker.node.cluster_id.clone(), previous_epoch);
         let response = self.channel.request(&request, self.commit_deadline()).await.map_err(channel_error)?;
         check_response(response.error_code, None)?;
+
+        // The controller now knows that the directory is empty, and the broker stays fenced until its heartbeat.
+        let empty = broker.empty_directory().filter(|_| previous_epoch == broker.previous_epoch);
+        if let Some(device) = empty.and_then(|index| self.broker.shards.dirs().devices().nth(index).cloned())
+        {
+            self.broker.node.world.blocking(move || device.mark_registered()).await.map_err(|_| None)?;
+        }
         Ok(BrokerEpoch(response.broker_epoch))
     }
 

@@ -332,13 +332,14 @@ fn node_registrations(
         listeners.map(|one| one.endpoint.clone()).collect()
     };
     let incarnation = controller::random_id(world);
+    let unregistered = dirs.iter().position(LogDir::is_unregistered);
     let mut broker = Registration {
         id: settings.node_id(),
         incarnation,
         endpoints: endpoints(false),
         rack: settings.read(keys::BROKER_RACK).filter(|rack| !rack.is_empty()),
         directories: dirs.iter().map(|dir| dir.meta().directory_id).collect(),
-        previous_epoch: clean_shutdown_epoch(dirs),
+        previous_epoch: unregistered.map_or_else(|| clean_shutdown_epoch(dirs), Registration::epoch_of_empty),
         ..Registration::of(settings.release)
     };
     broker.features.push(FeatureRange { name: STEPS_FEATURE.into(), min: 0, max: 1 });

@@ -19,7 +19,7 @@ pub struct Registration {
     pub features: Vec<FeatureRange>,
     pub rack: Option<Str>,
     pub directories: Vec<DirectoryId>,
-    /// Broker epoch at the last clean shutdown; −1 after a crash (KIP-966).
+    /// Broker epoch at the last clean shutdown; −1 after a crash (KIP-966); or [`Self::epoch_of_empty`].
     pub previous_epoch: BrokerEpoch,
 }
 
@@ -31,6 +31,19 @@ impl Default for Registration {
 }
 
 impl Registration {
+    /// An initial voter gets the same directory id on a new disk. This previous epoch says that the directory with this
+    /// index is empty nevertheless. Kafka takes it for a crash.
+    #[must_use]
+    pub fn epoch_of_empty(index: usize) -> BrokerEpoch {
+        BrokerEpoch(-2 - index as i64)
+    }
+
+    /// Returns the index of the directory that `previous_epoch` calls empty.
+    #[must_use]
+    pub fn empty_directory(&self) -> Option<usize> {
+        (0..self.directories.len()).find(|index| Self::epoch_of_empty(*index) == self.previous_epoch)
+    }
+
     /// A node that supports the features of `release`.
     #[must_use]
     pub fn of(release: &Release) -> Self {
@@ -176,9 +189,10 @@ fn unregister_former_controller(image: &Image, new: &Registration) -> Option<Rec
 fn replace_process(rules: Rules<'_>, new: &Registration, most: usize) -> Vec<Record> {
     let is_clean = rules.image.broker(new.id).is_some_and(|broker| broker.epoch == new.previous_epoch)
         || mutants::AssumeCleanShutdown.active();
+    let empty = new.empty_directory().map(|index| new.directories[index]);
     let has_new_volume = |partition: &Partition| {
         let directory = partition.directory_of(new.id);
-        directory.is_some_and(|id| !id.is_reserved() && !new.directories.contains(&id))
+        directory.is_some_and(|id| !id.is_reserved() && (!new.directories.contains(&id) || empty == Some(id)))
             && !mutants::ElectEmptyReplica.active()
     };
     let concerned = |partition: &Partition| {

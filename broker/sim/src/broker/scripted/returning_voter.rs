@@ -143,6 +143,28 @@ async fn majority_is_formatted_again(simulation: Simulation, is_late: bool) -> R
     require(setup.cluster.nodes.iter().all(has_topic), "the empty nodes have outvoted the survivor")
 }
 
+/// All nodes crash, and the last one to return has a new disk with its first directory id. It must not lead.
+async fn last_replica_is_formatted_again(simulation: Simulation) -> Result<(), Violation> {
+    let invariants = Invariants::listen(&simulation, Promise::Everything);
+    let layout = Layout { brokers: 3, ..Layout::single(Durability::Replicated) };
+    let setup = Setup::start_with_layout(&simulation, layout).await;
+    let victim = setup.create_topic("delete").await;
+    setup.produce(victim, "committed", -1).await;
+    simulation.sleep(SETTLE).await;
+
+    format_as_at_first(victim);
+    setup.others(victim).iter().for_each(|node| node.host.kill());
+    setup.others(victim).iter().for_each(|node| node.host.restart());
+    simulation.sleep(SETTLE).await;
+    victim.host.restart();
+    simulation.sleep(SETTLE).await;
+
+    let image = victim.broker().unwrap().metadata.image();
+    let leads = image.topic(TOPIC).unwrap().indexed().any(|(_, one)| one.leader.0 == victim.id);
+    require(!leads, "the empty replica leads")?;
+    invariants.result()
+}
+
 /// Of five voters, one is down for good while another returns empty.
 async fn disk_is_lost_beside_a_dead_voter(simulation: Simulation) -> Result<(), Violation> {
     let (setup, invariants) = start(&simulation, 5, "").await;
@@ -207,6 +229,11 @@ fn an_empty_node_elects_nobody() {
 #[test]
 fn an_empty_node_with_its_first_directory_id_elects_nobody() {
     check(|simulation| last_copy_is_away(simulation, format_as_at_first), mutants::VoteWithEmptyLog);
+}
+
+#[test]
+fn an_empty_replica_with_its_first_directory_id_does_not_lead() {
+    check(last_replica_is_formatted_again, mutants::ElectEmptyReplica);
 }
 
 #[test]

@@ -13,6 +13,8 @@ enum Step {
     Restart(i32),
     Crash(i32),
     NewVolume(i32),
+    /// A new volume with the id of the old one.
+    FormattedAgain(i32),
     Unregister(i32),
     /// The leader requests this ISR.
     InSync(&'static [i32]),
@@ -85,6 +87,7 @@ impl Cluster {
             Restart(id) => self.new_process(id, self.epoch(id), volume(id))?,
             Crash(id) => self.new_process(id, none, volume(id))?,
             NewVolume(id) => self.new_process(id, self.epoch(id), volume(50 + id))?,
+            FormattedAgain(id) => self.new_process(id, Registration::epoch_of_empty(0), volume(id))?,
             Unregister(id) => unregister_broker(rules, BrokerId(id))?,
             InSync(isr) => {
                 let altered = alter_partition(rules, self.partition().leader, &self.in_sync(isr));
@@ -273,6 +276,12 @@ fn an_empty_volume_never_leads() {
         (Unfence(3), "-1@3 of 1,2,3"),
         (Unfence(1), "-1@3 of 1,2,3"),
         (AllowUnclean, "1@4 of 1,2,3 isr 1 recovering"),
+    ]);
+    check(&[
+        (Crash(1), "2@1 of 1,2,3 isr 2,3"),
+        (Crash(2), "3@2 of 1,2,3 isr 3"),
+        (FormattedAgain(3), "-1@3 of 1,2,3"),
+        (Unfence(3), "-1@3 of 1,2,3"),
     ]);
     // the broker led, and its former process was never fenced
     check(&[(NewVolume(1), "2@1 of 1,2,3 isr 2,3"), (Unfence(1), "2@1 of 1,2,3 isr 2,3")]);
