@@ -3,6 +3,7 @@
 import uuid
 from contextlib import closing
 
+import pytest
 from background import running
 from confluent_kafka import Consumer, ConsumerGroupTopicPartitions, TopicPartition
 from harness.klamm import Cluster, klamm
@@ -158,3 +159,27 @@ def test_hidden_topics_and_acls_need_consent(tmp_path):
     eventually("the problem ends", lambda: problems(standby) == "")
     wait_until_refused(standby, "does not show its ACLs")
     assert [topic["name"] for topic in source.promote(standby)["topics"]] == ["orders"]
+
+
+@pytest.mark.parametrize("protocol", ["classic", "consumer"])
+def test_only_the_listed_groups_read_before_the_promotion(protocol, tmp_path):
+    source = Cluster(tmp_path / "source").start()
+    fill(source, "orders")
+    commit(source, "billing", "orders", 60)
+    standby = standby_of(source, tmp_path / "standby", settings={"klamm.standby.groups": ""})
+    wait_for_offsets(standby, "billing", orders=60)
+
+    def join(group):
+        own = {"group.id": group, "group.protocol": protocol, "auto.offset.reset": "earliest"}
+        consumer = Consumer(standby.client_settings() | own)
+        consumer.subscribe(["orders"])
+        return closing(consumer)
+
+    with join("billing") as billing, join("report-1") as report:
+        assert report.poll(5) is None
+        klamm("cluster", "config", "--set", "klamm.standby.groups=report-.*", "-b", standby.bootstrap)
+        assert report.poll(60).offset() == 0
+        assert billing.poll(5) is None
+
+        command(standby, "promote")
+        assert billing.poll(60).offset() == 60

@@ -35,6 +35,7 @@ mod streams;
 mod tests;
 
 pub use append_times::{AppendTimes, RecordAge};
+pub use classic::subscribed_topics;
 pub use config::GroupConfig;
 pub use consumer::{
     Assignor, ConsumerHeartbeat, describe_error as consumer_describe_error,

@@ -14,7 +14,7 @@ use klamm_metadata::{
     Image, Record, Topic,
     decide::{
         Refused,
-        standby::{Mirror, Rejoin, RejoinStep, Role, Stage, TopicPattern},
+        standby::{Mirror, Rejoin, RejoinStep, Role, Stage, TopicPattern, site},
     },
 };
 use klamm_protocol::ErrorCode;
@@ -52,6 +52,8 @@ pub struct Promotion {
     is_planned: bool,
     /// A planned one accepts the differences, and a failover an unfinished rejoin.
     is_forced: bool,
+    /// The caller has made sure that the other cluster was not promoted, and will not be.
+    pub is_agreed: bool,
 }
 
 impl Promotion {
@@ -59,7 +61,7 @@ impl Promotion {
     /// `INVALID_REQUEST` for a pattern.
     pub fn new(patterns: &[Str], is_planned: bool, is_forced: bool) -> Result<Self, Refused> {
         let patterns = patterns.iter().map(|text| TopicPattern::parse(text)).collect::<Result<_, _>>()?;
-        Ok(Self { patterns, is_planned, is_forced })
+        Ok(Self { patterns, is_planned, is_forced, is_agreed: false })
     }
 
     #[must_use]
@@ -86,7 +88,7 @@ impl Supervisor {
         promotion: &Promotion,
         now: Now,
     ) -> Result<Change, Refused> {
-        let Promotion { ref patterns, is_planned, is_forced } = *promotion;
+        let Promotion { ref patterns, is_planned, is_forced, is_agreed } = *promotion;
         let role = Role::of(image).ok_or_else(|| refused("this cluster is no standby"))?;
 
         let stored = Vec::from_iter(TopicPattern::promoted(image));
@@ -122,6 +124,13 @@ impl Supervisor {
 
         let mut records = Vec::from_iter(new_patterns.iter().map(|pattern| pattern.record()));
         if ends_role {
+            // A cluster that does not follow yet may not have seen the promotion of the other, and must outrank it.
+            let step = match role.source_cluster.is_empty() {
+                false => 1,
+                true if is_agreed => 0,
+                true => 2,
+            };
+            records.extend(site::raise_term(image, site::term(image).saturating_add(step)));
             records.push(Role { is_promoted: true, ..role }.record());
             records.extend(TopicPattern::removals(image));
             records.extend(rejoin.map(|rejoin| rejoin.record(RejoinStep::Done)));

@@ -30,7 +30,7 @@ pub use messages::{
 };
 pub use pace::Pace;
 pub use rejoin::RejoinRequest;
-pub use selection::{BadPattern, Selection};
+pub use selection::{BadPattern, Selection, allows_group};
 pub use session::{FetchSession, Wanted};
 pub use source::{Listing, PROBED_NAME, Sample, SourceSetting, SourceTopic, Standing, TopicSample};
 pub use supervisor::Supervisor;

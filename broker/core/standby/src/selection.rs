@@ -59,6 +59,13 @@ impl Selection {
     }
 }
 
+/// Returns true if `klamm.standby.groups` has this group. An invalid expression matches none.
+#[must_use]
+pub fn allows_group(setting: &str, group: &str) -> bool {
+    let valid = elements(setting).filter_map(|text| Pattern::new(text, Profile::BROKER).ok());
+    matches(&Vec::from_iter(valid), group)
+}
+
 fn patterns(settings: &Settings, key: Key<Str>) -> Result<Vec<Pattern>, BadPattern> {
     let setting = key.name;
     let compile = |text: &str| {

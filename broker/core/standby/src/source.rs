@@ -21,6 +21,8 @@ pub struct Listing {
     pub cluster: Str,
     /// The source is a standby too, or its promotion has not ended.
     pub is_standby: bool,
+    /// Zero for Apache Kafka, and for a cluster that was never promoted.
+    pub term: u64,
     /// The standby may not describe the topic [`PROBED_NAME`], so the list may lack any topic.
     pub hides_topics: bool,
     pub topics: BTreeMap<Str, SourceTopic>,

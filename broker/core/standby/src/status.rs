@@ -59,6 +59,7 @@ impl Supervisor {
             // The standby has nothing of a recreated topic.
             let sampled = self.latest.as_ref().and_then(|sample| sample.topics.get(&topic.name));
             let successor = sampled.filter(|_| mirror.stage == Stage::Following && !follows);
+            row.is_deleted_in_source = mirror.stage == Stage::Following && !follows && sampled.is_none();
             if let Some(successor) = successor {
                 row.lag_records = successor.ends.iter().map(|end| end.0.unsigned_abs()).sum();
             }

@@ -6,7 +6,7 @@ use klamm_metadata::{
     decide::{
         Excess, Load, NewPartitions, NewTopic, Redundancy, Refused, TopicDefaults, apply, create_partitions,
         create_topic,
-        standby::{Mirror, Role, Stage, copy_settings, extend_lineage, is_copied_setting},
+        standby::{Mirror, Role, Stage, copy_settings, extend_lineage, is_copied_setting, site},
     },
 };
 use klamm_protocol::ErrorCode;
@@ -73,6 +73,7 @@ impl Supervisor {
             }
             records.push(Role { source_cluster: listing.cluster.clone(), ..role }.record());
         }
+        records.extend(site::raise_term(image, listing.term));
 
         // The standby of a demoted cluster keeps the copies of deleted topics, which must not come back this way.
         let awaits_promotion = listing.is_standby && !demoted.is_empty();

@@ -104,6 +104,8 @@ pub(super) async fn describe_configs(
         DescribeStandby(_) => {
             Box::pin(standby::describe(call.broker.shared())).await.ok_or(ErrorCode::NotController.into())
         },
+        DescribeSite(_) => Ok(standby::site::describe(broker, &broker.metadata.image())),
+        DescribeOtherSite(_) => Box::pin(standby::site::describe_other(broker)).await,
         ExportCredentials(_) => standby::export_credentials(broker),
         PreviewRejoin(request) => Box::pin(standby::preview_rejoin(call.broker.shared(), request.to)).await,
         StandbyPoll(report) => Box::pin(standby::serve_poll(call.broker.shared(), &report.0)).await,

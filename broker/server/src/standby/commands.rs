@@ -2,6 +2,7 @@
 
 use super::{
     access::AccessReader,
+    site,
     source::{self, SourceError},
     supervise::{inherit_protection, now, supervisor},
     survey::{self, Survey},
@@ -11,7 +12,7 @@ use klamm_broker_controller::{Controller, Decision};
 use klamm_evidence::RejoinPreview;
 use klamm_metadata::{
     Image,
-    decide::standby::{Mirror, Stage},
+    decide::standby::{Mirror, Stage, site::set_note},
 };
 use klamm_private::{ChangeStandby, Outcome, StandbyAction};
 use klamm_protocol::{ErrorCode, Refused};
@@ -33,7 +34,10 @@ fn refused(text: impl ToString) -> Refused {
 }
 
 fn promotion_of(request: &ChangeStandby) -> Result<Promotion, Refused> {
-    Promotion::new(&request.topics, request.action == StandbyAction::Promote, request.is_forced)
+    let is_planned = request.action == StandbyAction::Promote;
+    let mut promotion = Promotion::new(&request.topics, is_planned, request.is_forced)?;
+    promotion.is_agreed = request.condition.is_some();
+    Ok(promotion)
 }
 
 fn promote(broker: &Broker, image: &Image, promotion: &Promotion) -> Result<Change, Refused> {
@@ -85,8 +89,17 @@ pub(crate) async fn change(
         _ if !request.topics.is_empty() => {
             Err(Refused::new(ErrorCode::InvalidRequest, "only a whole cluster is demoted, or rejoins").into())
         }
+        StandbyAction::Note => {
+            let decide = move |image: &Image| {
+                let checked = site::check(&shared, image, request.condition.as_ref());
+                checked
+                    .map(|()| Decision { records: vec![set_note(request.to.as_ref())], answer: Vec::new() })
+            };
+            Ok(controller.try_decide(decide).await?)
+        }
         StandbyAction::Demote => {
             let decide = move |image: &Image| {
+                site::check(&shared, image, request.condition.as_ref())?;
                 let node = &shared.node;
                 let layers = image.layers(node.id, node.settings.values());
                 let change = supervisor(&shared).demote(image, layers, node.world.random_u64());
@@ -117,12 +130,14 @@ async fn begin_promotion(
     request: &ChangeStandby,
 ) -> Outcome<Vec<String>> {
     let promotion = Arc::new(promotion_of(request)?);
-    if request.action == StandbyAction::Failover && !request.is_forced {
+    if request.action == StandbyAction::Failover && !request.is_forced && !promotion.is_agreed {
         check_source_is_lost(broker, &promotion).await?;
     }
 
     let (shared, decided) = (Arc::clone(broker), Arc::clone(&promotion));
+    let condition = request.condition.clone();
     let decide = move |image: &Image| {
+        site::check(&shared, image, condition.as_ref())?;
         let change = promote(&shared, image, &decided);
         change.map(|Change { records, waits_for }| Decision {
             answer: (!records.is_empty(), waits_for),

@@ -10,9 +10,11 @@ mod commands;
 mod copier;
 mod fetcher;
 mod groups;
+pub(crate) mod members;
 mod poll;
 mod sample;
 mod saver;
+pub(crate) mod site;
 mod source;
 mod source_groups;
 mod supervise;
@@ -34,7 +36,7 @@ use klamm_settings::{Settings, keys};
 use klamm_standby::{Selection, Supervisor};
 use klamm_types::{CutTopic, Mono};
 use parking_lot::Mutex;
-use std::sync::Arc;
+use std::sync::{Arc, atomic::AtomicBool};
 use tokio::sync::Notify;
 
 /// A source tells a standby from its other consumers by this beginning of the client id.
@@ -50,6 +52,8 @@ pub(crate) struct Standby {
     supervisor: Mutex<Supervisor>,
     /// A command waits for the controller's next round.
     round_is_due: Notify,
+    /// Only the first consumer that has to wait is logged.
+    has_refused_member: AtomicBool,
 }
 
 impl Standby {
@@ -62,7 +66,13 @@ impl Standby {
             copies: Mutex::new(copier::Copies::new(now)),
             summary: Mutex::default(),
             round_is_due: Notify::new(),
+            has_refused_member: AtomicBool::new(false),
         }
+    }
+
+    /// Returns true if a standby does not take this topic from its source.
+    fn is_own(&self, image: &Image, name: &str) -> bool {
+        self.selection.excludes(name) || TopicPattern::is_promoted(image, name)
     }
 
     /// Checks a topic that is not created by the standby itself.
@@ -70,11 +80,10 @@ impl Standby {
     /// # Errors
     /// `POLICY_VIOLATION` if it could take the name of a topic of the source.
     pub(crate) fn check_new_topic(&self, image: &Image, name: &str) -> Result<(), Refused> {
-        let is_own = || self.selection.excludes(name) || TopicPattern::is_promoted(image, name);
         let text = match CutTopic::parse(name) {
             _ if image.topic(name).is_some() => return Ok(()),
             Some(_) => format!("only a rejoin creates topics whose names begin with {}", CutTopic::PREFIX),
-            None if !Role::is_standby(image) || is_own() => return Ok(()),
+            None if !Role::is_standby(image) || self.is_own(image, name) => return Ok(()),
             None => format!(
                 "this cluster is a standby: create {name} in its source, promote a pattern that matches it, or add it \
                  to {}",

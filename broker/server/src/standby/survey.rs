@@ -115,6 +115,7 @@ impl Survey {
             return Ok(());
         };
         listing.is_standby = origin.is_standby;
+        listing.term = origin.term.unwrap_or_default();
 
         let names = Vec::from_iter(listing.topics.keys().cloned());
         for names in names.chunks(NAMES_PER_REQUEST) {

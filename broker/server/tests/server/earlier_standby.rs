@@ -13,9 +13,10 @@ use crate::{
     alone::{Home, SOON, client},
     earlier_versions::{read, texts, unpack},
 };
-use klamm_evidence::MirrorState;
+use klamm_evidence::{MirrorState, Site};
 use klamm_metadata::decide::standby::{Stop, StopCause};
-use klamm_private::{ChangeStandby, DescribeStandby, StandbyAction};
+use klamm_private::{ChangeStandby, DescribeSite, DescribeStandby, Failure, StandbyAction};
+use klamm_protocol::ErrorCode;
 use klamm_sdk::{Cluster, NewRecord, Offsets};
 use klamm_server::Running;
 use klamm_types::{Offset, PartitionIndex, Str};
@@ -164,5 +165,38 @@ async fn the_append_times_of_f4136dd8_give_the_lag_in_seconds() {
         let is_right = asked - age <= latest + RESOLUTION_MS && earliest <= now_ms() - age + RESOLUTION_MS;
         assert!(is_right, "record {offset} was sent at {}, and is {age} ms old at {asked}", sent[offset]);
     }
+    source.running.stop().await;
+}
+
+/// An operator may be killed while its request is on the way.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_late_request_changes_no_role_and_an_undone_demotion_outranks_a_promotion() {
+    let source = Node::source().await;
+    let site = async || source.client.call(None, &DescribeSite).await.unwrap().unwrap();
+    let change = async |action: StandbyAction, seen: Option<&Site>| {
+        let condition = seen.map(|site| site.version().as_str().into());
+        let to = (action == StandbyAction::Note).then(|| "a note".into());
+        source.client.call(None, &ChangeStandby { condition, to, ..action.into() }).await.unwrap()
+    };
+    let finish = async |action, seen: Option<&Site>| {
+        change(action, seen).await.unwrap();
+        wait_until("the role has changed", async || {
+            let now = site().await;
+            now.is_standby == (action == StandbyAction::Demote) && !now.is_promoting
+        })
+        .await;
+        site().await
+    };
+
+    let first = site().await;
+    change(StandbyAction::Note, Some(&first)).await.unwrap();
+    let late = change(StandbyAction::Demote, Some(&first)).await;
+    assert!(matches!(late, Err(Failure::Refused(ErrorCode::InvalidUpdateVersion, _))), "{late:?}");
+    source.produce("orders").await.unwrap();
+
+    let demoted = finish(StandbyAction::Demote, Some(&site().await)).await;
+    assert_eq!(finish(StandbyAction::Failover, Some(&demoted)).await.term, 0);
+    finish(StandbyAction::Demote, None).await;
+    assert_eq!(finish(StandbyAction::Failover, None).await.term, 2);
     source.running.stop().await;
 }

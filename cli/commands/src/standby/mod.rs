@@ -344,7 +344,7 @@ async fn check_workers_are_stopped(cluster: &Cluster) -> anyhow::Result<()> {
     ensure!(
         groups.is_empty(),
         "Connect workers still run in the groups {}, and their connectors would repeat records. Stop them first: set \
-         their replicas in spec.connect to 0, or run `klamm up --no-connect`. --force demotes the cluster anyway",
+         their replicas in spec.connect and spec.tenants[].worker to 0, or run `klamm up --no-connect`. --force demotes the cluster anyway",
         groups.join(", ")
     );
     Ok(())

@@ -28,6 +28,9 @@ pub struct Trend {
     /// if a leader does not answer, if the group has neither an offset nor a partition, and from older brokers.
     #[serde(skip_serializing_if = "is_default")]
     pub lag_time: Option<Duration>,
+    /// The topics for which the group has offsets, but which it no longer reads. They are no part of its lag.
+    #[serde(skip_serializing_if = "is_default")]
+    pub left_topics: Vec<String>,
     pub pace: Pace,
     /// The duration of the current rebalance.
     pub rebalancing: Duration,

@@ -33,7 +33,7 @@ pub use recent_count::RecentCount;
 pub use refusal::{RefusalCause, RefusalCounts, Refusals};
 pub use restore::{CopyProgress, Restore};
 pub use standby::{
-    MirrorState, RejoinPreview, RejoinedTopic, Standby, StandbyFork, StandbyProblem, StandbyRole,
+    MirrorState, RejoinPreview, RejoinedTopic, Site, Standby, StandbyFork, StandbyProblem, StandbyRole,
     StandbyTopic,
 };
 pub use throttling::{Quota, QuotaKind, ThrottledClient};

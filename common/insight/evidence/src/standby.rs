@@ -86,6 +86,33 @@ pub struct StandbyTopic {
     /// A failover aborts them.
     pub open_transactions: u64,
     pub fork: Option<StandbyFork>,
+    /// The source has answered that it has no topic of this name.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_deleted_in_source: bool,
+}
+
+/// What the operators of two sites know of each other. All fields are from one state of the metadata.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Site {
+    pub cluster_id: String,
+    pub is_standby: bool,
+    /// It is no standby, but some topics are not writable yet.
+    pub is_promoting: bool,
+    /// The cluster that it follows, or was promoted from. `None` from a demotion until it follows.
+    pub source_cluster_id: Option<String>,
+    /// It grows with each promotion. A standby has that of its source.
+    pub term: u64,
+    /// A text of the operator, which the brokers only store.
+    pub note: Option<String>,
+}
+
+impl Site {
+    /// A change with this condition is refused once the role or the note is another.
+    #[must_use]
+    pub fn version(&self) -> String {
+        format!("{},{},{}", self.is_standby, self.term, self.note.as_deref().unwrap_or_default())
+    }
 }
 
 /// The place at which a promoted topic has left its source.

@@ -9,7 +9,7 @@ use crate::{
     json::{Format, JsonRequest},
 };
 use klamm_evidence::{
-    Evidence, GroupReport, RejoinPreview, Standby, TopicRestores,
+    Evidence, GroupReport, RejoinPreview, Site, Standby, TopicRestores,
     history::{
         audit::AuditEvent,
         journal::{Cursor, Page},
@@ -120,11 +120,15 @@ declare! {
 
     /// the RPO, the topics and the problems of a [standby](internals/standby.md)
     DescribeStandby -> Standby: Setting("klamm.standby.status"), Cluster(Describe), Format::json();
+    /// the role and the term of the cluster, and its operator's note, for a [switchover](internals/switchover.md)
+    DescribeSite -> Site: Setting("klamm.standby.site"), Cluster(Describe), Format::json();
+    /// the same of the cluster at the address of the source
+    DescribeOtherSite -> Site: Setting("klamm.standby.site.other"), Cluster(Describe), Format::json();
     /// the SCRAM keys of all users, for a standby; a cluster without an authorizer refuses it
     ExportCredentials -> Vec<ExportedCredential>: Setting("klamm.standby.credentials"), Cluster(Read), Format::json();
     /// what a rejoin would cut
     PreviewRejoin -> RejoinPreview: Setting("klamm.standby.rejoin:*"), Cluster(Alter), Format::json();
-    /// promotes, fails over, demotes or rejoins; returns what that still waits for
+    /// promotes, fails over, demotes, rejoins or stores a note; returns what that still waits for
     ChangeStandby -> Vec<String>: ResourceType(92), Cluster(Alter);
     /// what a planned promotion still waits for; it changes nothing, and has no audit event
     AwaitPromotion -> Vec<String>: ResourceType(92), Cluster(Alter);
@@ -309,6 +313,9 @@ pub struct Origin {
     /// The cluster is a standby, or its promotion has not ended.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_standby: bool,
+    /// See [`Site::term`].
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub term: Option<u64>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -357,6 +364,12 @@ pub enum ChangeHold {
 pub struct DescribeStandby;
 
 #[derive(Serialize, Deserialize)]
+pub struct DescribeSite;
+
+#[derive(Serialize, Deserialize)]
+pub struct DescribeOtherSite;
+
+#[derive(Serialize, Deserialize)]
 pub struct ExportCredentials;
 
 #[derive(Serialize, Deserialize)]
@@ -383,13 +396,15 @@ pub struct ChangeStandby {
     pub topics: Vec<Str>,
     /// A promotion accepts the differences of the status, and a failover a source that is alive.
     pub is_forced: bool,
-    /// The addresses of the source of a rejoin. The default is the present one.
+    /// The addresses of the source of a rejoin. The default is the present one. For a note, its text.
     pub to: Option<Str>,
+    /// A [`Site::version`]. With another one, all but a rejoin fail with `INVALID_UPDATE_VERSION`.
+    pub condition: Option<Str>,
 }
 
 impl From<StandbyAction> for ChangeStandby {
     fn from(action: StandbyAction) -> Self {
-        Self { action, topics: Vec::new(), is_forced: false, to: None }
+        Self { action, topics: Vec::new(), is_forced: false, to: None, condition: None }
     }
 }
 
@@ -402,10 +417,12 @@ pub enum StandbyAction {
     Failover,
     Demote,
     Rejoin,
+    /// Stores [`Site::note`].
+    Note,
 }
 
 impl StandbyAction {
-    pub const ALL: [Self; 4] = [Self::Promote, Self::Failover, Self::Demote, Self::Rejoin];
+    pub const ALL: [Self; 5] = [Self::Promote, Self::Failover, Self::Demote, Self::Rejoin, Self::Note];
 
     #[must_use]
     pub fn name(self) -> &'static str {
@@ -414,6 +431,7 @@ impl StandbyAction {
             Self::Failover => "failover",
             Self::Demote => "demote",
             Self::Rejoin => "rejoin",
+            Self::Note => "note",
         }
     }
 }

@@ -326,6 +326,8 @@ pub const KLAMM_STANDBY_COPY_OPEN_ACLS: Key<bool> =
     Key::new("klamm.standby.copy.open.acls", Some("false"));
 pub const KLAMM_STANDBY_EXCLUDE_TOPICS: Key<Str> =
     Key::new("klamm.standby.exclude.topics", Some(""));
+pub const KLAMM_STANDBY_GROUPS: Key<Str> =
+    Key::new("klamm.standby.groups", Some(".*"));
 pub const KLAMM_STANDBY_INTERVAL_MS: Key<Duration> =
     Key::new("klamm.standby.interval.ms", Some("5000"));
 pub const KLAMM_STANDBY_OWN_USERS: Key<Str> =
@@ -826,6 +828,7 @@ pub(crate) fn read_all(settings: &crate::Settings) {
     let _ = settings.read(KLAMM_STANDBY_CONNECTOR_OFFSETS_TOPICS);
     let _ = settings.read(KLAMM_STANDBY_COPY_OPEN_ACLS);
     let _ = settings.read(KLAMM_STANDBY_EXCLUDE_TOPICS);
+    let _ = settings.read(KLAMM_STANDBY_GROUPS);
     let _ = settings.read(KLAMM_STANDBY_INTERVAL_MS);
     let _ = settings.read(KLAMM_STANDBY_OWN_USERS);
     let _ = settings.read(KLAMM_STANDBY_THROTTLED_RATE);

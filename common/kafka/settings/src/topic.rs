@@ -74,6 +74,8 @@ pub const TOPIC: &[ConfigDef] = &[
         .topic(&[same("klamm.durability")]),
     long(crate::MAX_IDLE, "-1", BetweenOr(1000, i64::MAX, -1), "Longest time without a write to any partition of the topic. After it the health check idle-topic fails. With -1 the check judges the topic by its own past.")
         .topic(&[]),
+    flag("klamm.operator.created", "false", "Records that a Topic resource has created the topic, for the operator of the other site in spec.sites. It has no effect on the broker.")
+        .topic(&[]),
     text(crate::TRANSPORT, "direct", OneOf(TRANSPORTS), "Path of the records to followers in other racks. direct: the network. bucket (preview): the object storage of klamm.replication.bucket.url, which saves cross-zone traffic, and makes acks=all take up to 1.5 s.")
         .topic(&[same(crate::TRANSPORT)]),
     text("klamm.retention.from", "append", OneOf(RETENTION_STARTS), "Time from which retention.ms counts. append: the append of a record, unless its timestamp is later. timestamp: its timestamp, as in Kafka, which deletes a backfill at once. Compacted topics and local.retention.ms always count from timestamps.")

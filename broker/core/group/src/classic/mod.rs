@@ -20,5 +20,6 @@ pub(crate) use group::{ClassicGroup, JoinPhase, State, for_version};
 pub(crate) use join::{Join, check_request as check_join, error_response as join_error_response};
 pub(crate) use leave::leave_absent;
 pub(crate) use member::{Member as ClassicMember, Protocol, millis, rebalance_timeout};
+pub use protocol::subscribed_topics;
 pub(crate) use static_member::{FailedReplacement, FormerSettings};
 pub(crate) use sync::error_response as sync_error_response;

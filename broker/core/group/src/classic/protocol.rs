@@ -63,7 +63,8 @@ impl ClassicGroup {
 
 /// Decodes the topics of a consumer's subscription: version (2 bytes), then an array of strings. Later versions only append
 /// fields.
-fn subscribed_topics(mut metadata: Bytes) -> Option<Vec<Str>> {
+#[must_use]
+pub fn subscribed_topics(mut metadata: Bytes) -> Option<Vec<Str>> {
     let _version = metadata.try_get_i16().ok()?;
     let count = usize::try_from(metadata.try_get_i32().ok()?).ok()?;
     let mut topics = Vec::with_capacity(count.min(metadata.remaining() / 2));

@@ -4,6 +4,7 @@
 mod copied_access;
 mod patterns;
 mod rejoin;
+pub mod site;
 
 pub use copied_access::CopiedAccess;
 pub use patterns::TopicPattern;

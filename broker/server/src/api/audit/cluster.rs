@@ -118,7 +118,9 @@ impl Audited for IncrementalAlterConfigsRequest {
             };
             return vec![Change { operation: Some(ChangeHold::NAME), ..change.with_key("") }];
         }
-        if let Some(Ok(ChangeStandby { action, topics, is_forced, to })) = ChangeStandby::from_carrier(self) {
+        if let Some(Ok(ChangeStandby { action, topics, is_forced, to, .. })) =
+            ChangeStandby::from_carrier(self)
+        {
             let words = topics.iter().chain(&to).map(ToString::to_string);
             let words = Vec::from_iter(words.chain(is_forced.then(|| "forced".to_owned())));
             let change = Change::new("Standby", action.name(), list(words.into_iter()));

@@ -1,7 +1,10 @@
 //! The private requests with which a Connect worker learns of restores (docs/internals/bucket.md).
 
 use crate::api::call::Call;
-use klamm_metadata::{Resource, decide::standby::Role};
+use klamm_metadata::{
+    Resource,
+    decide::standby::{Role, site},
+};
 use klamm_private::{Origin, TopicLineage};
 use klamm_types::{Lineage, Str};
 use std::collections::{BTreeMap, BTreeSet};
@@ -23,7 +26,9 @@ pub fn describe(call: &Call, names: Vec<Str>) -> BTreeMap<Str, TopicLineage> {
 /// It needs no permission, because a worker that cannot recognize a drill writes to production.
 pub fn describe_origin(call: &Call) -> Origin {
     let restore = call.broker.bucket_report().map(|bucket| bucket.restore).unwrap_or_default();
-    let is_standby = Role::follows(&call.broker.metadata.image());
+    let image = call.broker.metadata.image();
+    let is_standby = Role::follows(&image);
+    let term = Some(site::term(&image)).filter(|term| *term > 0);
 
-    Origin { restored_millis: restore.began_millis, is_drill: restore.is_drill, is_standby }
+    Origin { restored_millis: restore.began_millis, is_drill: restore.is_drill, is_standby, term }
 }

@@ -1,7 +1,7 @@
 //! ConsumerGroupHeartbeat (KIP-848): joins a consumer group, stays in it or leaves it. The response has the partitions.
 
 use super::protocols;
-use crate::api::call::Call;
+use crate::{api::call::Call, standby::members::check_join};
 use klamm_group::{AnswerDelay, ConsumerHeartbeat, Request, TopicFilter, consumer_heartbeat_error};
 use klamm_protocol::{ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse};
 use klamm_security::acl::Operation;
@@ -16,7 +16,13 @@ pub async fn handle(
 ) -> ConsumerGroupHeartbeatResponse {
     let group = request.group_id.clone();
     let allowed = protocols::check(&call, PROTOCOL, Operation::Read, &group)
-        .and_then(|()| protocols::check_topics(&call, request.subscribed_topic_names.iter().flatten()));
+        .and_then(|()| protocols::check_topics(&call, request.subscribed_topic_names.iter().flatten()))
+        .and_then(|()| match request.member_epoch {
+            0 => check_join(&call.broker, &group, || {
+                request.subscribed_topic_names.clone().unwrap_or_default()
+            }),
+            _ => Ok(()),
+        });
     if let Err(refused) = allowed {
         return consumer_heartbeat_error(refused);
     }

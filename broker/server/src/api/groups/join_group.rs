@@ -1,8 +1,8 @@
 //! JoinGroup: joins a group, or rejoins it. The response is sent when all members have joined.
 
 use super::forward::ASK_AGAIN_AFTER;
-use crate::api::call::Call;
-use klamm_group::Request;
+use crate::{api::call::Call, standby::members::check_join};
+use klamm_group::{Request, subscribed_topics};
 use klamm_protocol::{ErrorCode, JoinGroupRequest, JoinGroupResponse};
 use klamm_security::acl::Operation;
 use klamm_types::Str;
@@ -16,7 +16,7 @@ const AWAIT_LOAD_MAX: Duration = Duration::from_secs(1);
 
 pub async fn handle(call: Arc<Call>, request: JoinGroupRequest) -> JoinGroupResponse {
     let group = request.group_id.clone();
-    if let Err(error) = call.check_group(Operation::Read, &group) {
+    if let Err(error) = admit(&call, &request).await {
         return JoinGroupResponse {
             error_code: error.code(),
             generation_id: -1,
@@ -37,4 +37,18 @@ pub async fn handle(call: Arc<Call>, request: JoinGroupRequest) -> JoinGroupResp
         }
         node.world.sleep(ASK_AGAIN_AFTER).await;
     }
+}
+
+async fn admit(call: &Call, request: &JoinGroupRequest) -> Result<(), ErrorCode> {
+    call.check_group(Operation::Read, &request.group_id)?;
+
+    let subscription = || subscribed_topics(request.protocols.first()?.metadata.clone());
+    let check = || check_join(&call.broker, &request.group_id, || subscription().unwrap_or_default());
+    if request.protocol_type != "consumer" || check().is_ok() {
+        return Ok(());
+    }
+
+    // Some clients ask again without a pause.
+    call.broker.node.world.sleep(AWAIT_LOAD_MAX).await;
+    check().map_err(|refused| refused.code)
 }

@@ -2,7 +2,10 @@
 //! broker creates the internal topics of the application in the name of the member.
 
 use super::protocols;
-use crate::api::{call::Call, topics::auto_create::create_as_client};
+use crate::{
+    api::{call::Call, topics::auto_create::create_as_client},
+    standby::members::check_join,
+};
 use futures::future::{Either, select};
 use klamm_group::{Request, StreamsHeartbeatAnswer, streams_heartbeat_error};
 use klamm_metadata::decide::{is_internal, is_legal};
@@ -26,8 +29,9 @@ const SOON_MS: i32 = 100;
 
 pub async fn handle(call: Arc<Call>, request: StreamsGroupHeartbeatRequest) -> StreamsGroupHeartbeatResponse {
     let group = request.group_id.clone();
-    let allowed = protocols::check(&call, PROTOCOL, Operation::Read, &group)
-        .and_then(|()| request.topology.iter().try_for_each(|topology| check_topics(&call, topology)));
+    let allowed = protocols::check(&call, PROTOCOL, Operation::Read, &group).and_then(|()| {
+        request.topology.iter().try_for_each(|topology| check_topics(&call, &group, topology))
+    });
     let StreamsHeartbeatAnswer { mut response, missing } = match allowed {
         Ok(()) => call.ask_group(&group, Request::StreamsHeartbeat(request)).await,
         Err(refused) => streams_heartbeat_error(refused),
@@ -45,7 +49,8 @@ pub async fn handle(call: Arc<Call>, request: StreamsGroupHeartbeatRequest) -> S
     response
 }
 
-fn check_topics(call: &Call, topology: &Topology) -> Result<(), Refused> {
+/// Only a member that joins sends its topology.
+fn check_topics(call: &Call, group: &str, topology: &Topology) -> Result<(), Refused> {
     let mut names = BTreeSet::new();
     for one in &topology.subtopologies {
         names.extend(one.source_topics.iter().chain(&one.repartition_sink_topics));
@@ -61,7 +66,8 @@ fn check_topics(call: &Call, topology: &Topology) -> Result<(), Refused> {
             format!("{name:.260} in the topology {why}"),
         ));
     }
-    protocols::check_topics(call, names.into_iter())
+    protocols::check_topics(call, names.iter().copied())?;
+    check_join(&call.broker, group, || names.into_iter().cloned().collect())
 }
 
 /// The error is a text for the member, which logs it.

@@ -1,7 +1,10 @@
 //! ShareGroupHeartbeat and ShareGroupDescribe.
 
 use super::{admit, admit_member, ask_group, change_offsets::initialize, error_fields, refusal};
-use crate::api::{call::Call, limits::remove_repeated};
+use crate::{
+    api::{call::Call, limits::remove_repeated},
+    standby::members::check_join,
+};
 use klamm_group::{AnswerDelay, ShareRequest};
 use klamm_protocol::{
     ErrorCode, Refused, ShareGroupDescribeRequest, ShareGroupDescribeResponse, ShareGroupHeartbeatRequest,
@@ -28,6 +31,9 @@ async fn serve_heartbeat(
     let (group, _) = admit_member(call, Some(&request.group_id), Some(&request.member_id))?;
     for topic in request.subscribed_topic_names.iter().flatten() {
         call.check_topic(Operation::Describe, topic).map_err(refusal)?;
+    }
+    if request.member_epoch == 0 {
+        check_join(&call.broker, group, || request.subscribed_topic_names.clone().unwrap_or_default())?;
     }
     let (world, deadline) = (&call.broker.node.world, call.arrived.plus(INITIALIZATION_WAIT));
     // The heartbeat is repeated once its partitions have a state, so that its answer assigns them.

@@ -305,6 +305,14 @@ impl Tracker {
         self.cursors.iter().filter(|(_, cursor)| cursor.is_wanted)
     }
 
+    fn left_topics(&self) -> Vec<String> {
+        let mut left = std::collections::BTreeSet::from_iter(self.cursors.iter().map(|(name, _)| &name.0));
+        for (name, _) in self.wanted() {
+            left.remove(&name.0);
+        }
+        left.into_iter().map(ToString::to_string).collect()
+    }
+
     fn learn_patience(&mut self) {
         let has_offset = |cursor: &Cursor| cursor.reading.committed.is_some();
         let committed = self.cursors.iter_mut().filter(|(_, cursor)| has_offset(cursor));
@@ -400,6 +408,7 @@ impl Tracker {
             is_active: self.active_since.is_some(),
             max_lag: self.max_lag,
             lag_time: self.lag_time().filter(|lag_time| !self.is_partial || exceeds_limit(lag_time)),
+            left_topics: self.left_topics(),
             pace: self.pace,
             rebalancing: self.rebalancing_since.map_or(Duration::ZERO, |since| now - since),
             expiry: self.expiry.clone(),

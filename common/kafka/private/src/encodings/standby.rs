@@ -20,6 +20,7 @@ const CHANGE: i8 = ChangeStandby::KEY.resource_type();
 const OPTION: i8 = 2;
 const FORCE: &str = "force";
 const TO: &str = "to";
+const CONDITION: &str = "if";
 
 /// The keys of the request, and the values of the response, are consecutive pieces of one text.
 impl PrivateRequest for StandbyPoll {
@@ -57,6 +58,7 @@ impl PrivateRequest for ChangeStandby {
         let mut configs = Vec::from_iter(self.topics.iter().map(config));
         configs.extend(self.is_forced.then(|| option(FORCE, None)));
         configs.extend(self.to.clone().map(|to| option(TO, Some(to))));
+        configs.extend(self.condition.clone().map(|version| option(CONDITION, Some(version))));
 
         let resource =
             AlterConfigsResource { resource_type: CHANGE, resource_name: self.action.name().into(), configs };
@@ -100,10 +102,15 @@ fn read_change(carrier: &IncrementalAlterConfigsRequest) -> Option<Outcome<Chang
         only.configs.iter().partition(|one| one.config_operation == OPTION);
     let topics = topics.iter().map(|config| config.name.detached()).collect();
     let is_forced = options.iter().any(|one| one.name == FORCE);
-    let to = options.iter().find(|one| one.name == TO).and_then(|one| one.value.as_ref().map(Str::detached));
+    let value = |name: &str| options.iter().find(|one| one.name == name)?.value.as_ref().map(Str::detached);
+    let (to, condition) = (value(TO), value(CONDITION));
 
     let action = StandbyAction::ALL.into_iter().find(|action| only.resource_name == action.name());
-    Some(action.map(|action| ChangeStandby { action, topics, is_forced, to }).ok_or(Failure::Unsupported))
+    Some(
+        action
+            .map(|action| ChangeStandby { action, topics, is_forced, to, condition })
+            .ok_or(Failure::Unsupported),
+    )
 }
 
 /// A promotion that is only validated.

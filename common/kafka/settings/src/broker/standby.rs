@@ -46,6 +46,14 @@ pub(super) const STANDBY: &[ConfigDef] = &[
         "Regular expressions for the topics of the source that are not copied. Clients can create only these topics \
          on a standby.",
     ),
+    list(
+        "klamm.standby.groups",
+        ".*",
+        Any,
+        "Regular expressions for the consumer groups that may read the copies of a standby. The others wait for the \
+         promotion. The operator allows none unless spec.config has it.",
+    )
+    .cluster_wide(),
     long(
         "klamm.standby.interval.ms",
         "5000",

@@ -58,6 +58,8 @@ table! {
     // The value of klamm.standby.bootstrap.servers at the time at which `SOURCE` was stored.
     Cluster REPLACED_SOURCE: Str = "klamm.standby.source.replaces";
     Cluster REJOIN: standby::Rejoin = "klamm.standby.rejoin";
+    Cluster TERM: u64 = "klamm.standby.term";
+    Cluster SITE_NOTE: Str = "klamm.standby.site.note";
     Cluster PROMOTED: bool = "klamm.standby.promoted.{text}";
     Cluster COPIED_ACCESS: Vec<u64> = "klamm.standby.copied.{number}";
 
