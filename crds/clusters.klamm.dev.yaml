@@ -38,6 +38,21 @@ spec:
       jsonPath: .status.summary.rollout
       name: Rollout
       type: string
+    - description: Done if the spec is applied, or the reason why it is not
+      jsonPath: .status.conditions[?(@.type=="Applied")].reason
+      name: Reason
+      type: string
+    - description: True if all health checks pass
+      jsonPath: .status.conditions[?(@.type=="Healthy")].status
+      name: Healthy
+      type: string
+    - jsonPath: .status.standby.role
+      name: Role
+      type: string
+    - description: Seconds by which a standby is behind its source
+      jsonPath: .status.standby.rpoSeconds
+      name: RPO
+      type: integer
     - jsonPath: .metadata.creationTimestamp
       name: Age
       type: date
@@ -2604,6 +2619,14 @@ spec:
                 x-kubernetes-validations:
                 - message: every pool needs firstId once there are two pools
                   rule: size(self) == 1 || self.all(pool, has(pool.firstId))
+              primary:
+                description: |-
+                  Name of the site that takes records. Once both sites have a new value, they switch over without a loss and
+                  without a restart. It never causes a failover.
+                maxLength: 63
+                minLength: 1
+                nullable: true
+                type: string
               rackKey:
                 description: |-
                   Pod label that contains the broker's rack. Kubernetes 1.35 and later copy topology.kubernetes.io/zone (default)
@@ -2725,6 +2748,49 @@ spec:
                     nullable: true
                     type: string
                 type: object
+              sites:
+                description: |-
+                  Two sites that take the same manifests, of which one is the standby of the other. The annotation klamm.dev/site
+                  tells each Cluster which it is. A change restarts the brokers. Each listener must state its `authentication`.
+                items:
+                  description: One of the two places in which a Cluster runs.
+                  properties:
+                    bootstrapServers:
+                      description: Addresses at which the other site reaches this one, as host:port,host:port.
+                      maxLength: 4096
+                      minLength: 1
+                      type: string
+                    name:
+                      description: Name of the site. The Cluster there has it in the annotation klamm.dev/site.
+                      maxLength: 63
+                      minLength: 1
+                      pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                      type: string
+                    secretRef:
+                      description: |-
+                        Secret in the other site, with the key client.properties for these addresses. The files that it names are
+                        further keys, in /run/klamm/standby. Default: neither TLS nor SASL.
+                      nullable: true
+                      properties:
+                        name:
+                          description: Name of the Secret.
+                          maxLength: 253
+                          minLength: 1
+                          type: string
+                      required:
+                      - name
+                      type: object
+                  required:
+                  - bootstrapServers
+                  - name
+                  type: object
+                maxItems: 2
+                minItems: 2
+                nullable: true
+                type: array
+                x-kubernetes-list-map-keys:
+                - name
+                x-kubernetes-list-type: map
               standby:
                 description: |-
                   Cluster that a new Cluster copies with identical offsets, for disaster recovery or a migration. Afterwards only
@@ -2733,7 +2799,9 @@ spec:
                 nullable: true
                 properties:
                   bootstrapServers:
-                    description: Addresses of the source, as host:port,host:port.
+                    description: >-
+                      Addresses of the source, as host:port,host:port. It is required without
+                      `spec.sites`.
                     maxLength: 4096
                     minLength: 1
                     type: string
@@ -2773,8 +2841,6 @@ spec:
                     required:
                     - name
                     type: object
-                required:
-                - bootstrapServers
                 type: object
               tenants:
                 description: |-
@@ -2783,6 +2849,38 @@ spec:
                 items:
                   description: A namespace whose resources may use the Cluster.
                   properties:
+                    budget:
+                      description: Limits for the namespace as a whole. It needs a prefix other than `*`.
+                      nullable: true
+                      properties:
+                        consumerByteRate:
+                          description: The same for reads.
+                          format: int64
+                          minimum: 1.0
+                          nullable: true
+                          type: integer
+                        partitions:
+                          description: Partitions of all topics with the prefix.
+                          format: int64
+                          minimum: 0.0
+                          nullable: true
+                          type: integer
+                        producerByteRate:
+                          description: |-
+                            Bytes per second that all Users together may write to each broker. Users without a quota share what the others
+                            leave.
+                          format: int64
+                          minimum: 1.0
+                          nullable: true
+                          type: integer
+                        storage:
+                          description: |-
+                            Bytes of all replicas of these topics, such as 100Gi. A Topic that is not only compacted must set
+                            retention.bytes, and counts with that or with its present size, whichever is more.
+                          maxLength: 32
+                          nullable: true
+                          type: string
+                      type: object
                     namespace:
                       description: Name of the namespace.
                       maxLength: 63
@@ -3146,6 +3244,10 @@ spec:
               rule: "!has(self.connect) || !has(self.pools) || self.pools.all(pool, pool.name != 'connect')"
             - message: the workers of spec.connect need the name of the external listener connect
               rule: "!has(self.connect) || !has(self.listeners) || self.listeners.all(one, one.name != 'connect' || !has(one.type) || one.type == 'internal')"
+            - message: primary must name one of the two sites
+              rule: "has(self.sites) ? has(self.primary) && self.sites.exists(one, one.name == self.primary) : !has(self.primary)"
+            - message: the source and its credentials belong either into standby or into sites
+              rule: "!has(self.standby) || (has(self.sites) ? !has(self.standby.bootstrapServers) && !has(self.standby.secretRef) : has(self.standby.bootstrapServers))"
           status:
             description: Observed state of the Cluster.
             nullable: true
@@ -3327,7 +3429,7 @@ spec:
                 type: string
               conditions:
                 description: |-
-                  Conditions: Ready, Reconciling and Stalled with the meanings of kstatus, and BucketAvailable, BucketNeeded,
+                  Conditions: Applied; Ready, Reconciling and Stalled with the meanings of kstatus, and BucketAvailable, BucketNeeded,
                   Damaged, Degraded, Established, Healthy, NodeLossTolerated, Restoring, SpreadLost and UpgradeAvailable.
                 items:
                   description: >-
@@ -3605,9 +3707,9 @@ spec:
                       description: Name of the topic or the subject.
                       type: string
                     time:
-                      description: >-
-                        Time from which the operator deletes it. Absent for a topic that is kept
-                        because clients use it.
+                      description: |-
+                        Time from which the operator deletes it. Absent for a topic that is kept because clients use it, or that the
+                        source of a standby still has.
                       format: date-time
                       nullable: true
                       type: string
@@ -3977,9 +4079,62 @@ spec:
                 - total
                 type: object
               standby:
-                description: Role, RPO and stopped partitions of a Cluster with `spec.standby`.
+                description: Role, RPO and stopped partitions of a Cluster that has a source, or was demoted.
                 nullable: true
                 properties:
+                  conditions:
+                    description: "Conditions: Ready, Reconciling, Stalled and Applied. They say what a switchover or a new standby waits for."
+                    items:
+                      description: >-
+                        Condition contains details for one aspect of the current state of this API
+                        Resource.
+                      properties:
+                        lastTransitionTime:
+                          description: >-
+                            lastTransitionTime is the last time the condition transitioned from one status
+                            to another. This should be when the underlying condition changed.  If that is not
+                            known, then using the time when the API field changed is acceptable.
+                          format: date-time
+                          type: string
+                        message:
+                          description: >-
+                            message is a human readable message indicating details about the transition.
+                            This may be an empty string.
+                          type: string
+                        observedGeneration:
+                          description: >-
+                            observedGeneration represents the .metadata.generation that the condition was
+                            set based upon. For instance, if .metadata.generation is currently 12, but the
+                            .status.conditions[x].observedGeneration is 9, the condition is out of date with
+                            respect to the current state of the instance.
+                          format: int64
+                          type: integer
+                        reason:
+                          description: >-
+                            reason contains a programmatic identifier indicating the reason for the
+                            condition's last transition. Producers of specific condition types may define expected
+                            values and meanings for this field, and whether the values are considered a
+                            guaranteed API. The value should be a CamelCase string. This field may not be empty.
+                          type: string
+                        status:
+                          description: status of the condition, one of True, False, Unknown.
+                          type: string
+                        type:
+                          description: type of condition in CamelCase or in foo.example.com/CamelCase.
+                          type: string
+                      required:
+                      - lastTransitionTime
+                      - message
+                      - reason
+                      - status
+                      - type
+                      type: object
+                    maxItems: 32
+                    nullable: true
+                    type: array
+                    x-kubernetes-list-map-keys:
+                    - type
+                    x-kubernetes-list-type: map
                   offsetsAgeSeconds:
                     description: The consumer groups have the offsets that they had in the source this long ago.
                     format: int64
@@ -4006,11 +4161,19 @@ spec:
                     format: int64
                     nullable: true
                     type: integer
+                  site:
+                    description: Name of this site in `spec.sites`.
+                    nullable: true
+                    type: string
                   stoppedPartitions:
                     description: Number of partitions that cannot follow the source.
                     format: int64
                     nullable: true
                     type: integer
+                  workersStopped:
+                    description: True while the Connect workers are stopped for a switchover.
+                    nullable: true
+                    type: boolean
                 required:
                 - role
                 type: object

@@ -29,7 +29,8 @@ spec:
       jsonPath: .status.conditions[?(@.type=="Ready")].status
       name: Ready
       type: string
-    - jsonPath: .status.conditions[?(@.type=="Ready")].reason
+    - description: Done if the spec is applied, or the reason why it is not
+      jsonPath: .status.conditions[?(@.type=="Applied")].reason
       name: Reason
       type: string
     - jsonPath: .metadata.creationTimestamp
@@ -291,7 +292,7 @@ spec:
             nullable: true
             properties:
               conditions:
-                description: "Conditions: Ready, Reconciling and Stalled with the meanings of kstatus, Healthy and Warning."
+                description: "Conditions: Applied; Ready, Reconciling and Stalled with the meanings of kstatus, Healthy and Warning."
                 items:
                   description: >-
                     Condition contains details for one aspect of the current state of this API
@@ -343,6 +344,13 @@ spec:
                 x-kubernetes-list-map-keys:
                 - type
                 x-kubernetes-list-type: map
+              earlierRestarts:
+                description: Hashes of its earlier values. A revert to one of them restarts nothing.
+                items:
+                  type: string
+                maxItems: 32
+                nullable: true
+                type: array
               observedGeneration:
                 description: "`metadata.generation` of the spec that this status describes."
                 format: int64

@@ -41,6 +41,10 @@ spec:
       jsonPath: .status.conditions[?(@.type=="Ready")].status
       name: Ready
       type: string
+    - description: Done if the spec is applied, or the reason why it is not
+      jsonPath: .status.conditions[?(@.type=="Applied")].reason
+      name: Reason
+      type: string
     - jsonPath: .metadata.creationTimestamp
       name: Age
       type: date
@@ -106,7 +110,7 @@ spec:
             nullable: true
             properties:
               conditions:
-                description: "Conditions: Ready, Reconciling and Stalled with the meanings of kstatus, and KeepingUp."
+                description: "Conditions: Applied; Ready, Reconciling and Stalled with the meanings of kstatus, and KeepingUp."
                 items:
                   description: >-
                     Condition contains details for one aspect of the current state of this API

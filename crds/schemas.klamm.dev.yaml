@@ -29,6 +29,10 @@ spec:
       jsonPath: .status.conditions[?(@.type=="Ready")].status
       name: Ready
       type: string
+    - description: Done if the spec is applied, or the reason why it is not
+      jsonPath: .status.conditions[?(@.type=="Applied")].reason
+      name: Reason
+      type: string
     - jsonPath: .metadata.creationTimestamp
       name: Age
       type: date
@@ -142,7 +146,7 @@ spec:
             properties:
               conditions:
                 description: |-
-                  Conditions: Ready, Reconciling and Stalled with the meanings of kstatus. A refusal names each incompatible
+                  Conditions: Applied; Ready, Reconciling and Stalled with the meanings of kstatus. A refusal names each incompatible
                   change.
                 items:
                   description: >-

@@ -31,6 +31,10 @@ spec:
       jsonPath: .status.conditions[?(@.type=="Ready")].status
       name: Ready
       type: string
+    - description: Done if the spec is applied, or the reason why it is not
+      jsonPath: .status.conditions[?(@.type=="Applied")].reason
+      name: Reason
+      type: string
     - jsonPath: .metadata.creationTimestamp
       name: Age
       type: date
@@ -86,6 +90,19 @@ spec:
                 minimum: 1.0
                 nullable: true
                 type: integer
+              readers:
+                description: |-
+                  Namespaces of other tenants whose Users and Connectors may ask to read the topic and its schemas. A namespace
+                  that is removed loses that access.
+                items:
+                  maxLength: 63
+                  minLength: 1
+                  pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                  type: string
+                maxItems: 256
+                nullable: true
+                type: array
+                x-kubernetes-list-type: set
               replicas:
                 description: |-
                   Number of replicas per partition. Default: 3 (fewer if the Cluster has fewer brokers), or the current number if the topic existed
@@ -272,7 +289,7 @@ spec:
             nullable: true
             properties:
               conditions:
-                description: "Conditions: Ready, Reconciling and Stalled with the meanings of kstatus, and FullyReplicated and Adopted."
+                description: "Conditions: Applied; Ready, Reconciling and Stalled with the meanings of kstatus, and FullyReplicated and Adopted."
                 items:
                   description: >-
                     Condition contains details for one aspect of the current state of this API

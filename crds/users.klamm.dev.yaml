@@ -26,6 +26,10 @@ spec:
       jsonPath: .status.conditions[?(@.type=="Ready")].status
       name: Ready
       type: string
+    - description: Done if the spec is applied, or the reason why it is not
+      jsonPath: .status.conditions[?(@.type=="Applied")].reason
+      name: Reason
+      type: string
     - jsonPath: .metadata.creationTimestamp
       name: Age
       type: date
@@ -295,7 +299,7 @@ spec:
                 - name
                 type: object
               conditions:
-                description: "Conditions: Ready, Reconciling and Stalled with the meanings of kstatus."
+                description: "Conditions: Applied; Ready, Reconciling and Stalled with the meanings of kstatus."
                 items:
                   description: >-
                     Condition contains details for one aspect of the current state of this API

@@ -43,6 +43,21 @@ spec:
       jsonPath: .status.summary.rollout
       name: Rollout
       type: string
+    - description: Done if the spec is applied, or the reason why it is not
+      jsonPath: .status.conditions[?(@.type=="Applied")].reason
+      name: Reason
+      type: string
+    - description: True if all health checks pass
+      jsonPath: .status.conditions[?(@.type=="Healthy")].status
+      name: Healthy
+      type: string
+    - jsonPath: .status.standby.role
+      name: Role
+      type: string
+    - description: Seconds by which a standby is behind its source
+      jsonPath: .status.standby.rpoSeconds
+      name: RPO
+      type: integer
     - jsonPath: .metadata.creationTimestamp
       name: Age
       type: date
@@ -2609,6 +2624,14 @@ spec:
                 x-kubernetes-validations:
                 - message: every pool needs firstId once there are two pools
                   rule: size(self) == 1 || self.all(pool, has(pool.firstId))
+              primary:
+                description: |-
+                  Name of the site that takes records. Once both sites have a new value, they switch over without a loss and
+                  without a restart. It never causes a failover.
+                maxLength: 63
+                minLength: 1
+                nullable: true
+                type: string
               rackKey:
                 description: |-
                   Pod label that contains the broker's rack. Kubernetes 1.35 and later copy topology.kubernetes.io/zone (default)
@@ -2730,6 +2753,49 @@ spec:
                     nullable: true
                     type: string
                 type: object
+              sites:
+                description: |-
+                  Two sites that take the same manifests, of which one is the standby of the other. The annotation klamm.dev/site
+                  tells each Cluster which it is. A change restarts the brokers. Each listener must state its `authentication`.
+                items:
+                  description: One of the two places in which a Cluster runs.
+                  properties:
+                    bootstrapServers:
+                      description: Addresses at which the other site reaches this one, as host:port,host:port.
+                      maxLength: 4096
+                      minLength: 1
+                      type: string
+                    name:
+                      description: Name of the site. The Cluster there has it in the annotation klamm.dev/site.
+                      maxLength: 63
+                      minLength: 1
+                      pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                      type: string
+                    secretRef:
+                      description: |-
+                        Secret in the other site, with the key client.properties for these addresses. The files that it names are
+                        further keys, in /run/klamm/standby. Default: neither TLS nor SASL.
+                      nullable: true
+                      properties:
+                        name:
+                          description: Name of the Secret.
+                          maxLength: 253
+                          minLength: 1
+                          type: string
+                      required:
+                      - name
+                      type: object
+                  required:
+                  - bootstrapServers
+                  - name
+                  type: object
+                maxItems: 2
+                minItems: 2
+                nullable: true
+                type: array
+                x-kubernetes-list-map-keys:
+                - name
+                x-kubernetes-list-type: map
               standby:
                 description: |-
                   Cluster that a new Cluster copies with identical offsets, for disaster recovery or a migration. Afterwards only
@@ -2738,7 +2804,9 @@ spec:
                 nullable: true
                 properties:
                   bootstrapServers:
-                    description: Addresses of the source, as host:port,host:port.
+                    description: >-
+                      Addresses of the source, as host:port,host:port. It is required without
+                      `spec.sites`.
                     maxLength: 4096
                     minLength: 1
                     type: string
@@ -2778,8 +2846,6 @@ spec:
                     required:
                     - name
                     type: object
-                required:
-                - bootstrapServers
                 type: object
               tenants:
                 description: |-
@@ -2788,6 +2854,38 @@ spec:
                 items:
                   description: A namespace whose resources may use the Cluster.
                   properties:
+                    budget:
+                      description: Limits for the namespace as a whole. It needs a prefix other than `*`.
+                      nullable: true
+                      properties:
+                        consumerByteRate:
+                          description: The same for reads.
+                          format: int64
+                          minimum: 1.0
+                          nullable: true
+                          type: integer
+                        partitions:
+                          description: Partitions of all topics with the prefix.
+                          format: int64
+                          minimum: 0.0
+                          nullable: true
+                          type: integer
+                        producerByteRate:
+                          description: |-
+                            Bytes per second that all Users together may write to each broker. Users without a quota share what the others
+                            leave.
+                          format: int64
+                          minimum: 1.0
+                          nullable: true
+                          type: integer
+                        storage:
+                          description: |-
+                            Bytes of all replicas of these topics, such as 100Gi. A Topic that is not only compacted must set
+                            retention.bytes, and counts with that or with its present size, whichever is more.
+                          maxLength: 32
+                          nullable: true
+                          type: string
+                      type: object
                     namespace:
                       description: Name of the namespace.
                       maxLength: 63
@@ -3151,6 +3249,10 @@ spec:
               rule: "!has(self.connect) || !has(self.pools) || self.pools.all(pool, pool.name != 'connect')"
             - message: the workers of spec.connect need the name of the external listener connect
               rule: "!has(self.connect) || !has(self.listeners) || self.listeners.all(one, one.name != 'connect' || !has(one.type) || one.type == 'internal')"
+            - message: primary must name one of the two sites
+              rule: "has(self.sites) ? has(self.primary) && self.sites.exists(one, one.name == self.primary) : !has(self.primary)"
+            - message: the source and its credentials belong either into standby or into sites
+              rule: "!has(self.standby) || (has(self.sites) ? !has(self.standby.bootstrapServers) && !has(self.standby.secretRef) : has(self.standby.bootstrapServers))"
           status:
             description: Observed state of the Cluster.
             nullable: true
@@ -3332,7 +3434,7 @@ spec:
                 type: string
               conditions:
                 description: |-
-                  Conditions: Ready, Reconciling and Stalled with the meanings of kstatus, and BucketAvailable, BucketNeeded,
+                  Conditions: Applied; Ready, Reconciling and Stalled with the meanings of kstatus, and BucketAvailable, BucketNeeded,
                   Damaged, Degraded, Established, Healthy, NodeLossTolerated, Restoring, SpreadLost and UpgradeAvailable.
                 items:
                   description: >-
@@ -3610,9 +3712,9 @@ spec:
                       description: Name of the topic or the subject.
                       type: string
                     time:
-                      description: >-
-                        Time from which the operator deletes it. Absent for a topic that is kept
-                        because clients use it.
+                      description: |-
+                        Time from which the operator deletes it. Absent for a topic that is kept because clients use it, or that the
+                        source of a standby still has.
                       format: date-time
                       nullable: true
                       type: string
@@ -3982,9 +4084,62 @@ spec:
                 - total
                 type: object
               standby:
-                description: Role, RPO and stopped partitions of a Cluster with `spec.standby`.
+                description: Role, RPO and stopped partitions of a Cluster that has a source, or was demoted.
                 nullable: true
                 properties:
+                  conditions:
+                    description: "Conditions: Ready, Reconciling, Stalled and Applied. They say what a switchover or a new standby waits for."
+                    items:
+                      description: >-
+                        Condition contains details for one aspect of the current state of this API
+                        Resource.
+                      properties:
+                        lastTransitionTime:
+                          description: >-
+                            lastTransitionTime is the last time the condition transitioned from one status
+                            to another. This should be when the underlying condition changed.  If that is not
+                            known, then using the time when the API field changed is acceptable.
+                          format: date-time
+                          type: string
+                        message:
+                          description: >-
+                            message is a human readable message indicating details about the transition.
+                            This may be an empty string.
+                          type: string
+                        observedGeneration:
+                          description: >-
+                            observedGeneration represents the .metadata.generation that the condition was
+                            set based upon. For instance, if .metadata.generation is currently 12, but the
+                            .status.conditions[x].observedGeneration is 9, the condition is out of date with
+                            respect to the current state of the instance.
+                          format: int64
+                          type: integer
+                        reason:
+                          description: >-
+                            reason contains a programmatic identifier indicating the reason for the
+                            condition's last transition. Producers of specific condition types may define expected
+                            values and meanings for this field, and whether the values are considered a
+                            guaranteed API. The value should be a CamelCase string. This field may not be empty.
+                          type: string
+                        status:
+                          description: status of the condition, one of True, False, Unknown.
+                          type: string
+                        type:
+                          description: type of condition in CamelCase or in foo.example.com/CamelCase.
+                          type: string
+                      required:
+                      - lastTransitionTime
+                      - message
+                      - reason
+                      - status
+                      - type
+                      type: object
+                    maxItems: 32
+                    nullable: true
+                    type: array
+                    x-kubernetes-list-map-keys:
+                    - type
+                    x-kubernetes-list-type: map
                   offsetsAgeSeconds:
                     description: The consumer groups have the offsets that they had in the source this long ago.
                     format: int64
@@ -4011,11 +4166,19 @@ spec:
                     format: int64
                     nullable: true
                     type: integer
+                  site:
+                    description: Name of this site in `spec.sites`.
+                    nullable: true
+                    type: string
                   stoppedPartitions:
                     description: Number of partitions that cannot follow the source.
                     format: int64
                     nullable: true
                     type: integer
+                  workersStopped:
+                    description: True while the Connect workers are stopped for a switchover.
+                    nullable: true
+                    type: boolean
                 required:
                 - role
                 type: object
@@ -4122,7 +4285,8 @@ spec:
       jsonPath: .status.conditions[?(@.type=="Ready")].status
       name: Ready
       type: string
-    - jsonPath: .status.conditions[?(@.type=="Ready")].reason
+    - description: Done if the spec is applied, or the reason why it is not
+      jsonPath: .status.conditions[?(@.type=="Applied")].reason
       name: Reason
       type: string
     - jsonPath: .metadata.creationTimestamp
@@ -4384,7 +4548,7 @@ spec:
             nullable: true
             properties:
               conditions:
-                description: "Conditions: Ready, Reconciling and Stalled with the meanings of kstatus, Healthy and Warning."
+                description: "Conditions: Applied; Ready, Reconciling and Stalled with the meanings of kstatus, Healthy and Warning."
                 items:
                   description: >-
                     Condition contains details for one aspect of the current state of this API
@@ -4436,6 +4600,13 @@ spec:
                 x-kubernetes-list-map-keys:
                 - type
                 x-kubernetes-list-type: map
+              earlierRestarts:
+                description: Hashes of its earlier values. A revert to one of them restarts nothing.
+                items:
+                  type: string
+                maxItems: 32
+                nullable: true
+                type: array
               observedGeneration:
                 description: "`metadata.generation` of the spec that this status describes."
                 format: int64
@@ -4644,6 +4815,10 @@ spec:
       jsonPath: .status.conditions[?(@.type=="Ready")].status
       name: Ready
       type: string
+    - description: Done if the spec is applied, or the reason why it is not
+      jsonPath: .status.conditions[?(@.type=="Applied")].reason
+      name: Reason
+      type: string
     - jsonPath: .metadata.creationTimestamp
       name: Age
       type: date
@@ -4709,7 +4884,7 @@ spec:
             nullable: true
             properties:
               conditions:
-                description: "Conditions: Ready, Reconciling and Stalled with the meanings of kstatus, and KeepingUp."
+                description: "Conditions: Applied; Ready, Reconciling and Stalled with the meanings of kstatus, and KeepingUp."
                 items:
                   description: >-
                     Condition contains details for one aspect of the current state of this API
@@ -4865,6 +5040,10 @@ spec:
       jsonPath: .status.conditions[?(@.type=="Ready")].status
       name: Ready
       type: string
+    - description: Done if the spec is applied, or the reason why it is not
+      jsonPath: .status.conditions[?(@.type=="Applied")].reason
+      name: Reason
+      type: string
     - jsonPath: .metadata.creationTimestamp
       name: Age
       type: date
@@ -4978,7 +5157,7 @@ spec:
             properties:
               conditions:
                 description: |-
-                  Conditions: Ready, Reconciling and Stalled with the meanings of kstatus. A refusal names each incompatible
+                  Conditions: Applied; Ready, Reconciling and Stalled with the meanings of kstatus. A refusal names each incompatible
                   change.
                 items:
                   description: >-
@@ -5109,6 +5288,10 @@ spec:
       jsonPath: .status.conditions[?(@.type=="Ready")].status
       name: Ready
       type: string
+    - description: Done if the spec is applied, or the reason why it is not
+      jsonPath: .status.conditions[?(@.type=="Applied")].reason
+      name: Reason
+      type: string
     - jsonPath: .metadata.creationTimestamp
       name: Age
       type: date
@@ -5164,6 +5347,19 @@ spec:
                 minimum: 1.0
                 nullable: true
                 type: integer
+              readers:
+                description: |-
+                  Namespaces of other tenants whose Users and Connectors may ask to read the topic and its schemas. A namespace
+                  that is removed loses that access.
+                items:
+                  maxLength: 63
+                  minLength: 1
+                  pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                  type: string
+                maxItems: 256
+                nullable: true
+                type: array
+                x-kubernetes-list-type: set
               replicas:
                 description: |-
                   Number of replicas per partition. Default: 3 (fewer if the Cluster has fewer brokers), or the current number if the topic existed
@@ -5350,7 +5546,7 @@ spec:
             nullable: true
             properties:
               conditions:
-                description: "Conditions: Ready, Reconciling and Stalled with the meanings of kstatus, and FullyReplicated and Adopted."
+                description: "Conditions: Applied; Ready, Reconciling and Stalled with the meanings of kstatus, and FullyReplicated and Adopted."
                 items:
                   description: >-
                     Condition contains details for one aspect of the current state of this API
@@ -5562,6 +5758,10 @@ spec:
     - description: True if clients can use the Secret
       jsonPath: .status.conditions[?(@.type=="Ready")].status
       name: Ready
+      type: string
+    - description: Done if the spec is applied, or the reason why it is not
+      jsonPath: .status.conditions[?(@.type=="Applied")].reason
+      name: Reason
       type: string
     - jsonPath: .metadata.creationTimestamp
       name: Age
@@ -5832,7 +6032,7 @@ spec:
                 - name
                 type: object
               conditions:
-                description: "Conditions: Ready, Reconciling and Stalled with the meanings of kstatus."
+                description: "Conditions: Applied; Ready, Reconciling and Stalled with the meanings of kstatus."
                 items:
                   description: >-
                     Condition contains details for one aspect of the current state of this API

@@ -7,7 +7,7 @@ use klamm_e2e::argocd::health;
 use klamm_e2e::{Cluster, cluster, operator, scenario};
 use kube::Api;
 use kube::api::DynamicObject;
-use serde_json::{Value, json};
+use serde_json::json;
 
 const TOPIC: &str = "
 apiVersion: klamm.dev/v1alpha1
@@ -42,44 +42,38 @@ fn argocd_health() -> Result<()> {
         wait("Topic", "events", "Healthy").await?;
         let refused = cluster::yaml("Delete").replace("config: {", "config: {log.retention.msec: 1, ");
         Cluster::apply(space, &refused).await?;
-        wait("Cluster", "orders", "Degraded").await
+        wait("Cluster", "orders", "Degraded").await?;
+
+        let applied = "wait --for=condition=Applied --timeout=2s";
+        space.kubectl(&format!("{applied} ktp/events"), "").await?;
+        ensure!(space.kubectl(&format!("{applied} kcl/orders"), "").await.is_err());
+        ensure!(space.kubectl("get kcl", "").await?.matches("InvalidConfig").count() == 2);
+        Ok(())
     })
 }
 
 #[test]
-fn waves_wait_for_workers_and_replicas() -> Result<()> {
-    let status = |generation: i64, true_one: &str, reason: &str| {
-        let conditions = ["Ready", "Reconciling", "Stalled", "FullyReplicated"].map(|kind| {
-            let status = if kind == true_one { "True" } else { "False" };
-            json!({"type": kind, "status": status, "reason": reason, "observedGeneration": generation})
-        });
-        json!({ "conditions": conditions })
-    };
-    let check = |kind: &str, spec: Value, status: Value, expected: &str| {
-        let mut object =
-            json!({"apiVersion": "klamm.dev/v1alpha1", "kind": kind, "spec": spec, "status": status});
-        object["metadata"]["generation"] = json!(2);
-        ensure!(
-            health(&serde_json::from_value(object)?)? == expected,
-            "{kind} with {status} is not {expected}"
-        );
-        Ok(())
-    };
-    for (part, expected) in [
-        (json!(null), "Progressing"),
-        (status(1, "Ready", ""), "Progressing"),
-        (status(1, "Stalled", ""), "Progressing"),
-        (status(2, "Reconciling", ""), "Progressing"),
-        (status(2, "", "DiskFull"), "Degraded"),
-        (status(2, "Stalled", ""), "Degraded"),
-        (status(2, "Ready", ""), "Healthy"),
+fn the_health_is_the_condition_applied() -> Result<()> {
+    for (generation, status, reason, expected) in [
+        (1, "True", "Done", "Progressing"),
+        (1, "False", "InvalidSpec", "Progressing"),
+        (2, "Unknown", "RollingOut", "Progressing"),
+        (2, "False", "InvalidSpec", "Degraded"),
+        (2, "False", "Paused", "Suspended"),
+        (2, "False", "PartitionsShrink", "Healthy"),
+        (2, "True", "Done", "Healthy"),
     ] {
+        let applied =
+            json!({"type": "Applied", "status": status, "reason": reason, "observedGeneration": generation});
+        let status = json!({"conditions": [{"type": "Ready", "status": "True"}, applied]});
+
         for kind in ["Cluster", "Topic", "User", "Schema", "Connector", "ConsumerGroup"] {
-            check(kind, json!({}), part.clone(), expected)?;
+            let object = json!({"apiVersion": "klamm.dev/v1alpha1", "kind": kind, "metadata": {"generation": 2}, "status": status});
+            ensure!(
+                health(&serde_json::from_value(object)?)? == expected,
+                "{kind} with {status} is not {expected}"
+            );
         }
-        let mut cluster = status(2, "Ready", "");
-        cluster["connect"] = part;
-        check("Cluster", json!({"connect": {}}), cluster, expected)?;
     }
-    check("Topic", json!({}), status(2, "Ready", "Reassigning"), "Progressing")
+    Ok(())
 }

@@ -140,7 +140,7 @@ impl Shop {
     }
 
     /// Inserts 20 rows and returns the highest id. The lock keeps the ids in the order of the commits.
-    async fn insert(&self) -> Result<u64> {
+    pub async fn insert(&self) -> Result<u64> {
         let sql = format!(
             "LOCK TABLES orders WRITE; INSERT INTO orders (item) VALUES {}; SELECT MAX(id) FROM orders",
             ["('tea')"; 20].join(",")

@@ -57,6 +57,8 @@ mod schemas;
 mod security_switched_on;
 mod settings_without_restart;
 mod shared_platform;
+mod shared_topics;
+mod sites;
 mod standby;
 mod stock_clients;
 mod storage_of_pools;

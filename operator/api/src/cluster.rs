@@ -50,6 +50,25 @@ use serde::{Deserialize, Serialize};
         json_path = ".status.summary.rollout",
         description = "Restarted brokers, for example 1/3, or the reason why the operator cannot continue"
     ),
+    printcolumn(
+        name = "Reason",
+        type_ = "string",
+        json_path = r#".status.conditions[?(@.type=="Applied")].reason"#,
+        description = "Done if the spec is applied, or the reason why it is not"
+    ),
+    printcolumn(
+        name = "Healthy",
+        type_ = "string",
+        json_path = r#".status.conditions[?(@.type=="Healthy")].status"#,
+        description = "True if all health checks pass"
+    ),
+    printcolumn(name = "Role", type_ = "string", json_path = ".status.standby.role"),
+    printcolumn(
+        name = "RPO",
+        type_ = "integer",
+        json_path = ".status.standby.rpoSeconds",
+        description = "Seconds by which a standby is behind its source"
+    ),
     printcolumn(name = "Age", type_ = "date", json_path = ".metadata.creationTimestamp"),
     validation = Rule::new("self.metadata.name.matches('^[a-z][-a-z0-9]{0,29}$')")
         .message("a Cluster's name has at most 30 lower-case letters, digits and hyphens, and begins with a letter")
@@ -60,6 +79,13 @@ use serde::{Deserialize, Serialize};
 #[x_kube(validation = Rule::new(
     "!has(self.connect) || !has(self.listeners) || self.listeners.all(one, one.name != 'connect' || !has(one.type) || one.type == 'internal')")
     .message("the workers of spec.connect need the name of the external listener connect"))]
+#[x_kube(validation = Rule::new(
+    "has(self.sites) ? has(self.primary) && self.sites.exists(one, one.name == self.primary) : !has(self.primary)")
+    .message("primary must name one of the two sites"))]
+#[x_kube(validation = Rule::new(
+    "!has(self.standby) || (has(self.sites) ? !has(self.standby.bootstrapServers) && !has(self.standby.secretRef) \
+     : has(self.standby.bootstrapServers))")
+    .message("the source and its credentials belong either into standby or into sites"))]
 pub struct ClusterSpec {
     /// Klamm version of the brokers. A change restarts the brokers one at a time. Removing the field reverts an upgrade that is not
     /// finished. Default: the version of the operator that created the Cluster. A newer operator does not change it,
@@ -159,6 +185,17 @@ pub struct ClusterSpec {
     /// state its `authentication`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub standby: Option<crate::Standby>,
+    /// Two sites that take the same manifests, of which one is the standby of the other. The annotation klamm.dev/site
+    /// tells each Cluster which it is. A change restarts the brokers. Each listener must state its `authentication`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 2, max = 2))]
+    #[x_kube(merge_strategy = ListMerge::Map(vec!["name".into()]))]
+    pub sites: Option<Vec<crate::Site>>,
+    /// Name of the site that takes records. Once both sites have a new value, they switch over without a loss and
+    /// without a restart. It never causes a failover.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 63))]
+    pub primary: Option<String>,
     /// Takes over a paused Strimzi cluster on its volumes. The field cannot be added or removed later.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub adopt: Option<crate::Adopt>,

@@ -35,7 +35,8 @@ use serde::{Deserialize, Serialize};
     printcolumn(
         name = "Reason",
         type_ = "string",
-        json_path = r#".status.conditions[?(@.type=="Ready")].reason"#
+        json_path = r#".status.conditions[?(@.type=="Applied")].reason"#,
+        description = "Done if the spec is applied, or the reason why it is not"
     ),
     printcolumn(name = "Age", type_ = "date", json_path = ".metadata.creationTimestamp"),
     printcolumn(name = "Worker", type_ = "string", json_path = ".status.worker", priority = 1)
@@ -176,7 +177,7 @@ pub struct ConnectorStatus {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 63))]
     pub own_namespace: Option<String>,
-    /// Conditions: Ready, Reconciling and Stalled with the meanings of kstatus, Healthy and Warning.
+    /// Conditions: Applied; Ready, Reconciling and Stalled with the meanings of kstatus, Healthy and Warning.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 32))]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["type".into()]))]
@@ -199,6 +200,10 @@ pub struct ConnectorStatus {
     /// Last value of the annotation klamm.dev/restart that the operator has handled.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub observed_restart: Option<String>,
+    /// Hashes of its earlier values. A revert to one of them restarts nothing.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 32))]
+    pub earlier_restarts: Option<Vec<String>>,
     /// Result of `spec.offsets`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub offsets: Option<OffsetsStatus>,

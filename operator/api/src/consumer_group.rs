@@ -50,6 +50,12 @@ use serde::{Deserialize, Serialize};
         json_path = r#".status.conditions[?(@.type=="Ready")].status"#,
         description = "True if the group has the settings of the spec"
     ),
+    printcolumn(
+        name = "Reason",
+        type_ = "string",
+        json_path = r#".status.conditions[?(@.type=="Applied")].reason"#,
+        description = "Done if the spec is applied, or the reason why it is not"
+    ),
     printcolumn(name = "Age", type_ = "date", json_path = ".metadata.creationTimestamp")
 )]
 #[serde(rename_all = "camelCase")]
@@ -82,7 +88,7 @@ pub struct ConsumerGroupStatus {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 63))]
     pub own_namespace: Option<String>,
-    /// Conditions: Ready, Reconciling and Stalled with the meanings of kstatus, and KeepingUp.
+    /// Conditions: Applied; Ready, Reconciling and Stalled with the meanings of kstatus, and KeepingUp.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 32))]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["type".into()]))]

@@ -12,7 +12,8 @@ pub struct DeletionStatus {
     pub kind: String,
     /// Name of the topic or the subject.
     pub name: String,
-    /// Time from which the operator deletes it. Absent for a topic that is kept because clients use it.
+    /// Time from which the operator deletes it. Absent for a topic that is kept because clients use it, or that the
+    /// source of a standby still has.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub time: Option<Time>,
     /// What happens to it, and what you can do.

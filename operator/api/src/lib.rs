@@ -92,6 +92,10 @@ pub mod annotation {
     pub const ACCEPT_SPREAD: &str = "klamm.dev/accept-spread";
     /// A new value replaces the certificate authorities of the Cluster and all certificates that they have signed.
     pub const RENEW_CERTIFICATES: &str = "klamm.dev/renew-certificates";
+    /// The value of [`RENEW_CERTIFICATES`] lets that renewal drop the CAs of the previous one before their overlap ends.
+    pub const DROP_PREVIOUS_CA: &str = "klamm.dev/drop-previous-ca";
+    /// The name in `spec.sites` of the site in which this Cluster is.
+    pub const SITE: &str = "klamm.dev/site";
 
     /// The reason why the operator cannot decode an object. It exists only in the operator's memory.
     pub const UNREADABLE: &str = "klamm.dev/unreadable";

@@ -32,6 +32,12 @@ use serde::{Deserialize, Serialize};
         json_path = r#".status.conditions[?(@.type=="Ready")].status"#,
         description = "True if the subject has the schema"
     ),
+    printcolumn(
+        name = "Reason",
+        type_ = "string",
+        json_path = r#".status.conditions[?(@.type=="Applied")].reason"#,
+        description = "Done if the spec is applied, or the reason why it is not"
+    ),
     printcolumn(name = "Age", type_ = "date", json_path = ".metadata.creationTimestamp")
 )]
 #[serde(rename_all = "camelCase")]
@@ -118,7 +124,7 @@ pub struct SchemaStatus {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 63))]
     pub own_namespace: Option<String>,
-    /// Conditions: Ready, Reconciling and Stalled with the meanings of kstatus. A refusal names each incompatible
+    /// Conditions: Applied; Ready, Reconciling and Stalled with the meanings of kstatus. A refusal names each incompatible
     /// change.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 32))]

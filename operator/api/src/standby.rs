@@ -1,6 +1,6 @@
 //! The source of a standby Cluster, and the state of its copy.
 
-use crate::SecretRef;
+use crate::{Condition, SecretRef};
 use kube::KubeSchema;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -9,7 +9,8 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Standby {
-    /// Addresses of the source, as host:port,host:port.
+    /// Addresses of the source, as host:port,host:port. It is required without `spec.sites`.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
     #[schemars(length(min = 1, max = 4096))]
     pub bootstrap_servers: String,
     /// Secret with the key client.properties, which has the TLS and SASL settings for the source. The files that it
@@ -28,7 +29,23 @@ pub struct Standby {
     pub connector_offsets_topics: Option<Vec<String>>,
 }
 
-/// Role of a Cluster. Only `klamm standby` changes it.
+/// One of the two places in which a Cluster runs.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct Site {
+    /// Name of the site. The Cluster there has it in the annotation klamm.dev/site.
+    #[schemars(length(min = 1, max = 63), regex(pattern = "^[a-z0-9]([-a-z0-9]*[a-z0-9])?$"))]
+    pub name: String,
+    /// Addresses at which the other site reaches this one, as host:port,host:port.
+    #[schemars(length(min = 1, max = 4096))]
+    pub bootstrap_servers: String,
+    /// Secret in the other site, with the key client.properties for these addresses. The files that it names are
+    /// further keys, in /run/klamm/standby. Default: neither TLS nor SASL.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub secret_ref: Option<SecretRef>,
+}
+
+/// Role of a Cluster. `spec.primary` and `klamm standby` change it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum StandbyRole {
     /// It has never followed the source. `klamm standby demote` makes it do so.
@@ -45,6 +62,17 @@ pub enum StandbyRole {
 pub struct StandbyStatus {
     /// Primary, Standby or Promoted.
     pub role: StandbyRole,
+    /// Conditions: Ready, Reconciling, Stalled and Applied. They say what a switchover or a new standby waits for.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 32))]
+    #[x_kube(merge_strategy = ListMerge::Map(vec!["type".into()]))]
+    pub conditions: Option<Vec<Condition>>,
+    /// Name of this site in `spec.sites`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub site: Option<String>,
+    /// True while the Connect workers are stopped for a switchover.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub workers_stopped: Option<bool>,
     /// The standby has all records that the source had this long ago (RPO).
     #[serde(skip_serializing_if = "Option::is_none")]
     pub rpo_seconds: Option<i64>,

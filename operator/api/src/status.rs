@@ -13,7 +13,7 @@ pub struct ClusterStatus {
     /// `metadata.generation` of the spec that this status describes.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub observed_generation: Option<i64>,
-    /// Conditions: Ready, Reconciling and Stalled with the meanings of kstatus, and BucketAvailable, BucketNeeded,
+    /// Conditions: Applied; Ready, Reconciling and Stalled with the meanings of kstatus, and BucketAvailable, BucketNeeded,
     /// Damaged, Degraded, Established, Healthy, NodeLossTolerated, Restoring, SpreadLost and UpgradeAvailable.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 32))]
@@ -80,7 +80,7 @@ pub struct ClusterStatus {
     /// Bytes and time that running restores have left.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub restore: Option<crate::RestoreProgress>,
-    /// Role, RPO and stopped partitions of a Cluster with `spec.standby`.
+    /// Role, RPO and stopped partitions of a Cluster that has a source, or was demoted.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub standby: Option<crate::StandbyStatus>,
     /// Progress of `spec.adopt`.

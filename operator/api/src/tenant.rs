@@ -18,9 +18,36 @@ pub struct Tenant {
     /// Highest quotas of each User of the namespace. A User without a quota gets the one here.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub quotas: Option<Quotas>,
+    /// Limits for the namespace as a whole. It needs a prefix other than `*`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub budget: Option<Budget>,
     /// The native workers that run in the namespace while it has Connectors.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub worker: Option<TenantWorker>,
+}
+
+/// What a tenant may use. A Topic or a User that asks for more is refused, and a lower budget deletes nothing.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct Budget {
+    /// Partitions of all topics with the prefix.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 0))]
+    pub partitions: Option<i64>,
+    /// Bytes of all replicas of these topics, such as 100Gi. A Topic that is not only compacted must set
+    /// retention.bytes, and counts with that or with its present size, whichever is more.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 32))]
+    pub storage: Option<String>,
+    /// Bytes per second that all Users together may write to each broker. Users without a quota share what the others
+    /// leave.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1))]
+    pub producer_byte_rate: Option<i64>,
+    /// The same for reads.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1))]
+    pub consumer_byte_rate: Option<i64>,
 }
 
 /// The native workers of a tenant. Of `spec.connect` they get only `native.image`. The tenant can read all values here.

@@ -41,6 +41,12 @@ use serde::{Deserialize, Serialize};
         json_path = r#".status.conditions[?(@.type=="Ready")].status"#,
         description = "True if the topic exists and every partition has a leader"
     ),
+    printcolumn(
+        name = "Reason",
+        type_ = "string",
+        json_path = r#".status.conditions[?(@.type=="Applied")].reason"#,
+        description = "Done if the spec is applied, or the reason why it is not"
+    ),
     printcolumn(name = "Age", type_ = "date", json_path = ".metadata.creationTimestamp")
 )]
 #[serde(rename_all = "camelCase")]
@@ -73,6 +79,15 @@ pub struct TopicSpec {
     /// klamm.dev/delete-in-use=true.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub on_delete: Option<OnDelete>,
+    /// Namespaces of other tenants whose Users and Connectors may ask to read the topic and its schemas. A namespace
+    /// that is removed loses that access.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(
+        length(max = 256),
+        inner(length(min = 1, max = 63), regex(pattern = "^[a-z0-9]([-a-z0-9]*[a-z0-9])?$"))
+    )]
+    #[x_kube(merge_strategy = ListMerge::Set)]
+    pub readers: Option<Vec<String>>,
     /// Keeps a table with the topic's records; `{}` is an Iceberg table in the Cluster's bucket. The table stays when
     /// the field or the Topic is removed.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -117,7 +132,7 @@ pub struct TopicStatus {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 63))]
     pub own_namespace: Option<String>,
-    /// Conditions: Ready, Reconciling and Stalled with the meanings of kstatus, and FullyReplicated and Adopted.
+    /// Conditions: Applied; Ready, Reconciling and Stalled with the meanings of kstatus, and FullyReplicated and Adopted.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 32))]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["type".into()]))]

@@ -33,6 +33,12 @@ use std::collections::BTreeMap;
         json_path = r#".status.conditions[?(@.type=="Ready")].status"#,
         description = "True if clients can use the Secret"
     ),
+    printcolumn(
+        name = "Reason",
+        type_ = "string",
+        json_path = r#".status.conditions[?(@.type=="Applied")].reason"#,
+        description = "Done if the spec is applied, or the reason why it is not"
+    ),
     printcolumn(name = "Age", type_ = "date", json_path = ".metadata.creationTimestamp")
 )]
 #[serde(rename_all = "camelCase")]
@@ -158,7 +164,7 @@ pub struct UserStatus {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 63))]
     pub own_namespace: Option<String>,
-    /// Conditions: Ready, Reconciling and Stalled with the meanings of kstatus.
+    /// Conditions: Applied; Ready, Reconciling and Stalled with the meanings of kstatus.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 32))]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["type".into()]))]

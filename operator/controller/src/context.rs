@@ -11,6 +11,7 @@ use crate::{
     watch_state::{ALL, includes},
 };
 use futures::TryFutureExt;
+use k8s_openapi::api::core::v1::ObjectReference;
 use klamm_operator_api::ConnectStatus;
 use klamm_plan::{
     cluster::{BROKERS_MAX, Defaults, Names, Tenure},
@@ -20,7 +21,7 @@ use klamm_types::Mono;
 use klamm_world::World;
 use kube::{
     Client,
-    runtime::events::{Recorder, Reporter},
+    runtime::events::{Event, EventType, Recorder, Reporter},
 };
 use parking_lot::{Mutex, MutexGuard};
 use std::{
@@ -29,6 +30,7 @@ use std::{
     time::Duration,
 };
 use tokio::time::timeout;
+use tracing::warn;
 
 /// Longer than the time-outs of all requests of a healthy reconciliation. One that is ended loses no progress, because
 /// its steps are stored in Kubernetes and Kafka, and the operator may be killed between any two of them.
@@ -128,6 +130,16 @@ impl Context {
         let limit = self.reconciliation_max;
         // The future is large, and each copy of it on the way would take as much of the stack.
         timeout(limit, Box::pin(work)).map_err(move |_| Error::Overdue(limit))
+    }
+
+    /// Publishes a normal Event. Nothing depends on one, so an error is only logged.
+    pub(crate) async fn announce(&self, object: &ObjectReference, reason: &str, action: &str, note: String) {
+        let (reason, action) = (reason.to_owned(), action.to_owned());
+        let event = Event { type_: EventType::Normal, reason, note: Some(note), action, secondary: None };
+
+        if let Err(error) = self.recorder.publish(&event, object).await {
+            warn!(namespace = object.namespace, name = object.name, %error, "cannot publish an Event");
+        }
     }
 
     pub(crate) fn now(&self) -> Mono {

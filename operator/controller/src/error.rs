@@ -32,6 +32,8 @@ pub(crate) enum Error {
          Change their resources or template, or the quota, LimitRange or policy that refuses them"
     )]
     NotAdmitted { name: String, refusal: String },
+    #[error("Kafka accepts this change, but does not show it afterwards: {0}")]
+    NoEffect(String),
     #[error("the reconciliation did not end within {0:?}")]
     Overdue(Duration),
 }
@@ -67,7 +69,8 @@ impl Error {
             _ => false,
         };
         let message = format!("The operator has tried several times: {self}");
-        (!waits).then_some(Refusal { reason: Reason::RequestFailed, message })
+        let reason = if matches!(self, Self::NoEffect(_)) { Reason::NoEffect } else { Reason::RequestFailed };
+        (!waits).then_some(Refusal { reason, message })
     }
 }
 

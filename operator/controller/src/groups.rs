@@ -10,9 +10,10 @@ use klamm_plan::{
     Reason, Refusal,
     cluster::{Names, standby},
     group::{
-        Changes, Claims, Measurement, Outcome, Settings, changes, group_id, max_lag, recorded_keys, status,
+        Changes, Claims, Measurement, Outcome, Settings, changes, group_id, is_read, max_lag, recorded_keys,
+        status,
     },
-    tenancy,
+    tenancy::{self, Grant, Tenancy, tenant_of},
     topic::ClusterState,
 };
 use klamm_protocol::ErrorCode;
@@ -113,7 +114,7 @@ impl Pass<'_> {
             return self.report_all(outcomes).await;
         };
 
-        let tenancy = observe::tenancy(self.context, &cluster);
+        let tenancy = observe::tenancy_with_readers(self.context, &cluster);
         let claims = Claims::new(Some(&tenancy), all);
         let waiting = match observe::availability(&cluster) {
             // Its consumers run elsewhere.
@@ -140,7 +141,7 @@ impl Pass<'_> {
         if waiting.is_some() || (due.is_empty() && deleted.is_empty()) {
             return reported;
         }
-        let outcome = self.compare_with_kafka(worker, &claims, &due, deleted).await;
+        let outcome = self.compare_with_kafka(worker, &tenancy, &claims, &due, deleted).await;
         if let Err(error) = &outcome {
             due.retain(|group| worker.is_due(group));
             self.report_failure(&due, error).await?;
@@ -162,6 +163,7 @@ impl Pass<'_> {
     async fn compare_with_kafka(
         &self,
         worker: &mut GroupWorker,
+        tenancy: &Tenancy,
         claims: &Claims<'_>,
         due: &[&ConsumerGroup],
         deleted: &[Arc<ConsumerGroup>],
@@ -183,7 +185,9 @@ impl Pass<'_> {
         for groups in due.chunks(apply::CONCURRENT_WRITES) {
             let mut calls = vec![];
             for group in groups {
-                calls.push(self.reconcile(&client, claims, group, trends.get(group_id(group))));
+                let grant = tenancy.grant(tenant_of(&group.metadata, &group.spec.cluster_ref));
+                let grant = grant.expect("the claims have admitted its namespace");
+                calls.push(self.reconcile(&client, claims, grant, group, trends.get(group_id(group))));
             }
 
             for (group, result) in groups.iter().zip(join_all(calls).await) {
@@ -203,12 +207,13 @@ impl Pass<'_> {
         &self,
         client: &Cluster,
         claims: &Claims<'_>,
+        grant: Grant,
         group: &ConsumerGroup,
         trend: Option<&Trend>,
     ) -> Result<(), Error> {
         let id = Str::from(group_id(group));
         let mut actual = client.group_settings(&id).await?;
-        let measurement = Measurement { trend: trend.cloned(), ..measure(client, id).await };
+        let measurement = measure(client, id, &grant, trend).await;
 
         let mut current = group.clone();
         let outcome = match claims.settings(group) {
@@ -317,21 +322,33 @@ impl Pass<'_> {
 }
 
 /// Leaves out what the brokers do not tell. The condition KeepingUp then says that the lag is unknown.
-async fn measure(client: &Cluster, id: Str) -> Measurement {
+async fn measure(client: &Cluster, id: Str, grant: &Grant, trend: Option<&Trend>) -> Measurement {
     let members = match client.describe_group(&id).await {
         Ok(description) => description.members.len().try_into().ok(),
         Err(error) if error.code() == Some(ErrorCode::GroupIdNotFound) => Some(0),
-        Err(_) => return Measurement::default(),
+        Err(_) => None,
     };
 
     let lags = client.lags(std::slice::from_ref(&id)).await;
-    let lag = lags.ok().and_then(|mut lags| lags.remove(&id)?.ok());
+    let mut lag = lags.ok().and_then(|mut lags| lags.remove(&id)?.ok());
+
+    // The coordinator's trend also covers the topics that the namespace may not read.
+    let mut is_trend_permitted = grant.prefix.is_none();
+    if let Some(GroupLag { partitions, unknown }) = &mut lag {
+        let mut topics =
+            partitions.iter().map(|one| &one.topic).chain(unknown.iter().map(|(topic, _)| topic));
+        is_trend_permitted = topics.all(|topic| grant.may_read(topic) || !is_read(trend, topic));
+
+        partitions.retain(|one| grant.may_read(&one.topic) && is_read(trend, &one.topic));
+        unknown.retain(|(topic, _)| grant.may_read(topic) && is_read(trend, topic));
+    }
     let lag = lag.filter(|lag| !lag.partitions.is_empty() && lag.unknown.is_empty());
 
     Measurement {
         members,
         lag_messages: lag.as_ref().map(GroupLag::messages),
         lag_time: lag.as_ref().and_then(GroupLag::age),
+        trend: trend.filter(|_| is_trend_permitted).cloned(),
         ..Measurement::default()
     }
 }

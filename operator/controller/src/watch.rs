@@ -120,7 +120,7 @@ fn watches<'a>(context: &'a Context, namespace: &'a str, queues: &Queues) -> Vec
     let secrets = move || watcher(api(context, namespace), all());
     let mut watches = vec![
         follow(&caches.clusters, namespace, clusters, cluster_changed(caches, queues)),
-        caches.topics.follow(namespace, topics, topics_changed(queues)).boxed(),
+        caches.topics.follow(namespace, topics, topics_changed(caches, queues)).boxed(),
         follow(&caches.connectors, namespace, connectors, queues.connect.connector_changed(caches)),
         follow(&caches.schemas, namespace, schemas, schema_changed(queues)),
         follow(&caches.users, namespace, users, user_changed(queues)),
@@ -170,9 +170,13 @@ fn cluster_changed<'a>(caches: &'a Caches, queues: &Queues) -> impl Fn(&Cluster)
     }
 }
 
-fn topics_changed(queues: &Queues) -> impl Fn(Names) + use<> {
-    let Queues { topics, connect, .. } = queues.clone();
+fn topics_changed<'a>(caches: &'a Caches, queues: &Queues) -> impl Fn(Names) + use<'a> {
+    let Queues { topics, users, connect, .. } = queues.clone();
     move |cluster| {
+        if caches.topics.take_has_other_readers(&cluster) {
+            let _ = users.unbounded_send(cluster.clone());
+            connect.cluster_changed(caches, &cluster);
+        }
         connect.add_tables(&cluster.namespace, &cluster.cluster);
         drop(topics.unbounded_send(cluster));
     }

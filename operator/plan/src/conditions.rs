@@ -1,6 +1,9 @@
 //! Builds the conditions of a status.
 
-use crate::Reason;
+use crate::{
+    Reason,
+    applied::{APPLIED, Applied},
+};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use klamm_operator_api::Condition;
 
@@ -95,9 +98,19 @@ impl<'a> Conditions<'a> {
         }
     }
 
+    /// Adds the condition Applied, which follows from the others.
     #[must_use]
     pub(crate) fn into_vec(self) -> Vec<Condition> {
-        self.conditions
+        self.with_parts([])
+    }
+
+    /// The same for a resource that is applied only if its parts are. They have their own field managers.
+    #[must_use]
+    pub(crate) fn with_parts(self, parts: impl IntoIterator<Item = Applied>) -> Vec<Condition> {
+        let Some(own) = Applied::of(&self.conditions) else { return self.conditions };
+        let Applied { status, reason, message } = parts.into_iter().fold(own, Applied::and);
+
+        self.add_with_status(APPLIED, status.as_str(), reason, message).conditions
     }
 }
 

@@ -87,6 +87,7 @@ pub enum Doubt {
     DefinitionUnknown,
     WithNamespace,
     NamespaceUnknown,
+    Promoted,
 }
 
 impl Doubt {
@@ -94,6 +95,7 @@ impl Doubt {
     pub fn describe(self, kind: &str) -> String {
         match self {
             Self::Unseen => format!("its {kind} was deleted while no operator watched"),
+            Self::Promoted => "the standby was promoted before its source had deleted it".to_owned(),
             Self::WithDefinition => format!("its {kind} was deleted together with the CRD"),
             Self::DefinitionUnknown => format!(
                 "its {kind} may have been deleted with the CRD: the operator's watch was interrupted, and it may not \

@@ -4,8 +4,11 @@
 //! from it, carries out the plan and writes its status. The plan depends on nothing else, so the operator can stop between any two
 //! steps and continue later.
 
+mod applied;
 pub mod autoscaling;
+pub mod budget;
 pub mod cluster;
+mod commands;
 mod conditions;
 pub mod connect;
 pub mod connector;
@@ -26,6 +29,7 @@ pub mod tenancy;
 pub mod topic;
 pub mod user;
 
+pub use commands::Commands;
 pub(crate) use conditions::{ConditionState, Conditions};
 pub use edits::{fingerprint, take_back, with_manager};
 pub use reason::Reason;

@@ -5,11 +5,19 @@
 //! part in nothing: it claims no name, delays no restart, and its deletion deletes nothing.
 
 use crate::{
-    ConditionState, Reason, Refusal, cluster::Names, connect::storage, schema, topic::kafka_name, user,
+    ConditionState, Reason, Refusal, budget,
+    cluster::Names,
+    connect::storage,
+    schema,
+    topic::{kafka_name, other_claimants},
+    user,
 };
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
-use klamm_operator_api::{ClusterRef, ClusterSpec, MtlsPrincipal, Quotas, Schema, Tenant, Topic, User};
-use std::collections::BTreeSet;
+use klamm_metadata::decide::{SCHEMAS, is_internal, is_legal};
+use klamm_operator_api::{
+    Budget, ClusterRef, ClusterSpec, MtlsPrincipal, Quotas, Schema, Tenant, Topic, User,
+};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The prefix of a tenant with full access.
 const ALL: &str = "*";
@@ -45,11 +53,19 @@ pub fn absent(object: &ObjectMeta, reference: &ClusterRef) -> String {
 pub struct Grant {
     pub prefix: Option<String>,
     pub quotas: Quotas,
+    /// The topics of others whose Topics have this namespace in `spec.readers`.
+    pub shared: BTreeSet<String>,
 }
 
 impl Grant {
     pub(crate) fn covers(&self, name: &str) -> bool {
         self.prefix.as_ref().is_none_or(|prefix| name.starts_with(prefix))
+    }
+
+    /// Returns true if the namespace may read this topic, and so see how far it goes.
+    #[must_use]
+    pub fn may_read(&self, topic: &str) -> bool {
+        self.covers(topic) || self.shared.contains(topic)
     }
 
     /// The Topics of a tenant's workers are in its namespace, although their names are outside of its prefix.
@@ -65,6 +81,10 @@ pub struct Tenancy {
     /// Principals whose rights do not come from ACLs of their own.
     reserved: BTreeSet<String>,
     pub mtls_principal: MtlsPrincipal,
+    /// [`Grant::shared`] by namespace.
+    shared: BTreeMap<String, BTreeSet<String>>,
+    /// The highest quotas of the Users of tenants with a budget, by namespace and name.
+    shares: BTreeMap<(String, String), Quotas>,
 }
 
 impl Tenancy {
@@ -77,11 +97,69 @@ impl Tenancy {
         let all = lists.flat_map(|list| list.split(';')).chain(named.map(String::as_str));
         let reserved = all.chain(["User:ANONYMOUS"]).map(|principal| principal.trim().to_owned()).collect();
         let mtls_principal = spec.mtls_principal.unwrap_or_default();
-        Self { tenants: spec.tenants.clone().unwrap_or_default(), reserved, mtls_principal }
+        Self {
+            tenants: spec.tenants.clone().unwrap_or_default(),
+            reserved,
+            mtls_principal,
+            ..Self::default()
+        }
+    }
+
+    /// Adds the readers of these Topics. With each must come all other Topics for its topic, because only the one that
+    /// manages the topic decides.
+    #[must_use]
+    pub fn with_readers(mut self, topics: &[Topic]) -> Self {
+        let mut by_name = BTreeMap::<String, Vec<Topic>>::new();
+        for topic in topics.iter().filter(|topic| topic.metadata.deletion_timestamp.is_none()) {
+            let name = kafka_name(topic);
+            // The topics of a tenant's workers are not its own to share.
+            if self
+                .grant(tenant_of(&topic.metadata, &topic.spec.cluster_ref))
+                .is_ok_and(|one| one.covers(&name))
+            {
+                by_name.entry(name).or_default().push(topic.clone());
+            }
+        }
+
+        for (name, all) in by_name.into_iter().filter(|(name, _)| is_shareable(name)) {
+            let oldest = all.iter().filter(|topic| other_claimants(topic, &all).0.is_none());
+            for reader in oldest.flat_map(|topic| topic.spec.readers.iter().flatten()) {
+                self.shared.entry(reader.clone()).or_default().insert(name.clone());
+            }
+        }
+        self
+    }
+
+    /// Divides the throughput in each budget between the tenant's Users.
+    #[must_use]
+    pub fn with_users(mut self, users: &[&User]) -> Self {
+        let mut shares = BTreeMap::new();
+        for tenant in &self.tenants {
+            let Some(budget) = &tenant.budget else { continue };
+            let is_own = |user: &&User| {
+                user.metadata.namespace.as_ref() == Some(&tenant.namespace) && self.admit_user(user).is_ok()
+            };
+            let own = Vec::from_iter(users.iter().copied().filter(is_own));
+
+            let each = budget::divide(budget, &tenant.quotas.clone().unwrap_or_default(), own);
+            shares.extend(each.into_iter().map(|(name, quotas)| ((tenant.namespace.clone(), name), quotas)));
+        }
+        self.shares = shares;
+        self
+    }
+
+    /// Returns the prefix and the budget of a tenant that has one.
+    #[must_use]
+    pub fn budget(&self, namespace: &str) -> Option<(&str, &Budget)> {
+        let tenant = self.tenants.iter().find(|tenant| tenant.namespace == namespace)?;
+        Some((tenant.prefix.as_str(), tenant.budget.as_ref()?))
     }
 
     /// `namespace` is the result of [`tenant_of`].
-    pub(crate) fn grant(&self, namespace: Option<&str>) -> Result<Grant, Refusal> {
+    ///
+    /// # Errors
+    /// The namespace is no tenant.
+    pub fn grant(&self, namespace: Option<&str>) -> Result<Grant, Refusal> {
         let Some(namespace) = namespace else { return Ok(Grant::default()) };
         let Some(tenant) = self.tenants.iter().find(|tenant| tenant.namespace == namespace) else {
             return Err(refuse(format!(
@@ -89,7 +167,8 @@ impl Tenancy {
             )));
         };
         let prefix = Some(tenant.prefix.clone()).filter(|prefix| prefix != ALL);
-        Ok(Grant { prefix, quotas: tenant.quotas.clone().unwrap_or_default() })
+        let shared = self.shared.get(namespace).cloned().unwrap_or_default();
+        Ok(Grant { prefix, quotas: tenant.quotas.clone().unwrap_or_default(), shared })
     }
 
     /// Returns true if a Topic of this namespace may manage the topic `name`.
@@ -189,8 +268,17 @@ impl Tenancy {
     /// Returns the reason why the User may not use the Cluster.
     pub fn admit_user(&self, user: &User) -> Result<Grant, Refusal> {
         let name = user::kafka_name(user, self.mtls_principal);
-        self.admit_username(tenant_of(&user.metadata, &user.spec.cluster_ref), &name)
+        let grant = self.admit_username(tenant_of(&user.metadata, &user.spec.cluster_ref), &name)?;
+
+        let key = user.metadata.namespace.clone().zip(user.metadata.name.clone());
+        let quotas = key.and_then(|key| self.shares.get(&key)).cloned().unwrap_or(grant.quotas);
+        Ok(Grant { quotas, ..grant })
     }
+}
+
+/// The brokers' own topics have the data of all tenants, and `*` in an ACL would match all topics.
+fn is_shareable(topic: &str) -> bool {
+    is_legal(topic) && !is_internal(topic) && topic != SCHEMAS
 }
 
 fn check_name(grant: &Grant, kind: &str, name: &str) -> Result<(), Refusal> {
@@ -234,7 +322,11 @@ pub(crate) fn check(names: &Names, spec: &ClusterSpec) -> Result<(), Refusal> {
     Ok(())
 }
 
-fn error(names: &Names, Tenant { namespace, prefix, .. }: &Tenant, earlier: &[Tenant]) -> Option<String> {
+fn error(
+    names: &Names,
+    Tenant { namespace, prefix, budget, .. }: &Tenant,
+    earlier: &[Tenant],
+) -> Option<String> {
     if *namespace == names.namespace {
         return Some("the Cluster's own namespace always has full access".to_owned());
     }
@@ -242,7 +334,10 @@ fn error(names: &Names, Tenant { namespace, prefix, .. }: &Tenant, earlier: &[Te
         return Some("the namespace is named twice".to_owned());
     }
     if prefix == ALL {
-        return None;
+        return budget.as_ref().map(|_| "a budget needs a prefix other than *".to_owned());
+    }
+    if let Some(Err(error)) = budget.as_ref().map(budget::storage_bytes) {
+        return Some(error);
     }
     // Internal topics begin with an underscore, also those of the tenants' workers.
     let is_name = prefix.starts_with(|letter: char| letter.is_ascii_alphanumeric())

@@ -178,8 +178,10 @@ fn build() -> Result<PathBuf> {
 /// Builds the images that the selected tests need.
 fn images(args: &Args) -> Result<Vec<PathBuf>> {
     let is_named = |long: &&str| selection::is_named(&args.tests, long);
-    let worker =
-        [selection::NATIVE_WORKERS, selection::UPGRADE].iter().any(is_named).then_some(images::WORKER);
+    let worker = [selection::NATIVE_WORKERS, selection::SITES, selection::UPGRADE]
+        .iter()
+        .any(is_named)
+        .then_some(images::WORKER);
     let names: Vec<&str> = images::BASIC.into_iter().chain(worker).collect();
     let profile = if args.release { Profile::Release } else { Profile::Dev };
     build_images(&names, (!args.as_built).then_some(profile))

@@ -6,7 +6,7 @@ use anyhow::Result;
 
 use super::selection::{
     ARGO_ADOPTION, ARGO_CD, BACKUP, CERT_MANAGER, DEBEZIUM, GATEWAY_API, KEDA, NATIVE_WORKERS,
-    SHARED_PLATFORM, STRIMZI, UPGRADE, is_named,
+    SHARED_PLATFORM, SITES, STRIMZI, UPGRADE, is_named,
 };
 use super::{REGISTRY, go};
 use crate::{images, maven, pinned, revision, shell};
@@ -27,7 +27,7 @@ impl OtherProjects {
         if is_named(tests, DEBEZIUM) {
             others.images.push(images::from_tar(&maven::debezium()?, DEBEZIUM)?);
         }
-        let has_kustomize = is_named(tests, ARGO_CD) || is_named(tests, ARGO_ADOPTION);
+        let has_kustomize = [ARGO_CD, ARGO_ADOPTION, SITES].iter().any(|long| is_named(tests, long));
         if has_kustomize {
             others.programs.push(go::kustomize()?.programs);
         }

@@ -6,7 +6,7 @@ use anyhow::{Result, bail};
 pub const SMOKE: &[&str] = &["quickstart", "stock_clients", "topic_life_cycle", "applying_twice", "deletion"];
 
 /// Long tests, which run only if they are named.
-pub const LONG: [&str; 29] = [
+pub const LONG: [&str; 30] = [
     "application_life",
     "assigned_user_ids",
     "autoscaling",
@@ -34,6 +34,7 @@ pub const LONG: [&str; 29] = [
     KEDA,
     NATIVE_WORKERS,
     SHARED_PLATFORM,
+    SITES,
     STRIMZI,
     UPGRADE,
 ];
@@ -49,6 +50,8 @@ pub const GATEWAY_API: &str = "gateway_api";
 pub const BACKUP: &str = "backup_in_a_bucket";
 /// This test also needs the image of the native worker.
 pub const NATIVE_WORKERS: &str = "native_workers";
+/// This test also needs the image of the native worker.
+pub const SITES: &str = "two_sites";
 pub const STRIMZI: &str = "strimzi_adoption";
 /// These tests also need the image of the native worker.
 pub const UPGRADE: &str = "operator_upgrade";

@@ -917,7 +917,7 @@ pub const SUITES: &[Suite] = &[
         name: "kubernetes-ecosystem",
         about: "The operator with Debezium, Argo CD and KEDA",
         seconds: 2400,
-        commands: &["KUBECONFIG= cargo xtask e2e --release debezium real_argo_cd real_keda"],
+        commands: &["KUBECONFIG= cargo xtask e2e --release debezium real_argo_cd real_keda two_sites"],
         ..LONG_KUBERNETES
     },
     Suite {

@@ -1,5 +1,6 @@
 //! Options of all commands that connect to a cluster.
 
+pub mod broker_pod;
 mod overrides;
 mod stored_login;
 
@@ -135,7 +136,11 @@ impl Connection {
             profiles::check_exists(name)?;
         }
         let mut read = self.command_config().map(read_properties).transpose()?.unwrap_or_default();
-        read.extend(overrides::parse(&self.command_property)?);
+        let overrides = overrides::parse(&self.command_property)?;
+        if *self.source() == Source::default() && !overrides.contains_key("security.protocol") {
+            read.extend(broker_pod::properties()?.into_iter().flatten());
+        }
+        read.extend(overrides);
         Ok(self.properties.get_or_init(|| read).clone())
     }
 

@@ -1,12 +1,12 @@
 //! Reads the partitions of a Cluster from outside of Kubernetes: `kubectl exec` runs `klamm placement` in a broker's pod.
 
 use super::Kubectl;
-use crate::output;
+use crate::{connection::broker_pod, output};
 use anyhow::Context;
 use klamm_auth::ClientSettings;
 use klamm_client::Settings;
 use klamm_operator_api::{Cluster, Topic};
-use klamm_plan::cluster::{CONFIG_FOLDER, ObservedPlacement, PartitionPlacement, names, node_host, port};
+use klamm_plan::cluster::{ObservedPlacement, PartitionPlacement, names, node_host, port};
 use klamm_types::{BrokerId, PartitionIndex};
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeMap, time::Duration};
@@ -54,19 +54,10 @@ pub(super) fn read(kubectl: &Kubectl, cluster: &Cluster) -> anyhow::Result<(Obse
 
 /// Connects to the inter-broker listener with the broker's own certificate, which works with any client listeners.
 pub(super) fn client(Arguments { broker, host }: Arguments) -> anyhow::Result<klamm_sdk::Cluster> {
-    let pem = |suffix: &str| {
-        let file = format!("{CONFIG_FOLDER}/broker-{broker}.{suffix}");
-        std::fs::read_to_string(&file).map(|text| text.replace('\n', "\\n")).context(file)
-    };
-    let properties = format!(
-        "security.protocol=SSL\nssl.truststore.type=PEM\nssl.truststore.location={CONFIG_FOLDER}/certs/ca.crt\n\
-         ssl.keystore.type=PEM\nssl.keystore.key={}\nssl.keystore.certificate.chain={}\n",
-        pem("key")?,
-        pem("crt")?
-    );
+    let properties = broker_pod::certificate(&broker.to_string())?;
     let world = klamm_world::real::world();
     let ClientSettings { tls, login } =
-        ClientSettings::parse(properties.as_bytes(), world.disk.as_ref()).map_err(anyhow::Error::msg)?;
+        ClientSettings::of(&properties, world.disk.as_ref()).map_err(anyhow::Error::msg)?;
     let bootstrap = vec![(host, port::BROKERS.try_into()?)];
     let settings =
         Settings { bootstrap, tls, login, client_id: "klamm".into(), timeout: Duration::from_secs(15) };

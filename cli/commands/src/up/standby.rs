@@ -48,8 +48,12 @@ impl Source {
     /// Puts the source into the spec: that of the options, else that of the file, else that of an earlier call.
     pub fn select(options: &mut Options, manifest: &mut Manifest, data: &Path) -> anyhow::Result<Self> {
         let mut source = Self::read(&data.join(manifest.name()));
+        if manifest.cluster.spec.sites.take().is_some() {
+            manifest.cluster.spec.primary = None;
+            manifest.notes.insert("spec.sites has no effect here; --standby-of starts a standby".to_owned());
+        }
         let in_file = manifest.cluster.spec.standby.take();
-        if in_file.is_some() {
+        if in_file.as_ref().is_some_and(|standby| !standby.bootstrap_servers.is_empty()) {
             source.addresses = None;
         }
 
@@ -64,7 +68,8 @@ impl Source {
             source.client_properties = Some(path.clone());
         }
 
-        let mut standby = in_file.unwrap_or_default();
+        let has_address = |one: &Standby| !one.bootstrap_servers.is_empty() || source.addresses.is_some();
+        let mut standby = in_file.filter(has_address).unwrap_or_default();
         if standby.secret_ref.take().is_some() && source.client_properties.is_none() {
             let note = "spec.standby.secretRef has no effect here; --standby-config takes its place";
             manifest.notes.insert(note.to_owned());

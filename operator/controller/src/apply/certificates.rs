@@ -135,7 +135,21 @@ impl CertificateWriter<'_> {
         let (name, observed) = (authority.private(&self.valid.names), self.view.authorities.get(authority));
         let mut keys = observed.keys()?.clone();
         keys.renew(step, &name, self.renewal_annotation())?;
-        self.write_keys(authority, keys).await
+        self.write_keys(authority, keys).await?;
+
+        let (reason, event) = match step {
+            RenewalStep::CreateNext => {
+                ("RenewalStarted", "has a successor, which the brokers learn to trust")
+            }
+            RenewalStep::Switch => {
+                ("AuthorityRenewed", "is renewed; the previous one stays trusted for 90 days")
+            }
+            RenewalStep::DropPrevious => ("PreviousAuthorityDropped", "no longer trusts its predecessor"),
+        };
+        let (cluster, action) =
+            (self.view.observed.cluster.object_ref(&()), format!("Renew{authority:?}Authority"));
+        self.context.announce(&cluster, reason, &action, format!("The CA {name} {event}")).await;
+        Ok(())
     }
 
     /// Fails if the Secret has changed since it was observed.
@@ -146,7 +160,7 @@ impl CertificateWriter<'_> {
     }
 
     fn renewal_annotation(&self) -> Option<String> {
-        self.view.observed.cluster.annotations().get(annotation::RENEW_CERTIFICATES).cloned()
+        self.valid.accepted.commands.last(annotation::RENEW_CERTIFICATES).cloned()
     }
 
     async fn publish(&self, authority: Authority, bundle: String) -> Result<(), Error> {

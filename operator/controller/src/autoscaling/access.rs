@@ -12,7 +12,7 @@ use super::readings::ReadError;
 use crate::{context::Context, observe};
 use klamm_plan::{
     autoscaling::{Query, token},
-    tenancy::cluster_of,
+    tenancy::{Grant, cluster_of},
     user::secret_conflict,
 };
 use kube::{
@@ -35,7 +35,8 @@ pub(super) enum Caller {
     },
 }
 
-pub(super) async fn admit(context: &Context, query: &Query, caller: &Caller) -> Result<(), ReadError> {
+/// Returns the permissions of the namespace that asks.
+pub(super) async fn admit(context: &Context, query: &Query, caller: &Caller) -> Result<Grant, ReadError> {
     // This comes first, so that a stranger learns nothing about Clusters and their tenants.
     if let (Some(tenant), Caller::OpenPort { token, .. }) = (&query.tenant, caller) {
         authenticate(context, query, tenant, token.as_deref().unwrap_or_default()).await?;
@@ -44,7 +45,7 @@ pub(super) async fn admit(context: &Context, query: &Query, caller: &Caller) -> 
     let names = &query.names;
     let cluster =
         context.caches.clusters.get(&names.namespace, &names.cluster).ok_or(ReadError::NoCluster)?;
-    let tenancy = observe::tenancy(context, &cluster);
+    let tenancy = observe::tenancy_with_readers(context, &cluster);
     let admitted = tenancy.admit_group(query.tenant.as_deref(), &query.group);
     admitted.map_err(|refusal| ReadError::NotPermitted(refusal.message))?;
 
@@ -55,7 +56,7 @@ pub(super) async fn admit(context: &Context, query: &Query, caller: &Caller) -> 
         let message = "only a trigger in its tenant's namespace or in the Cluster's can ask for this group";
         return Err(ReadError::NotPermitted(message.to_owned()));
     }
-    Ok(())
+    tenancy.grant(query.tenant.as_deref()).map_err(|refusal| ReadError::NotPermitted(refusal.message))
 }
 
 async fn authenticate(context: &Context, query: &Query, tenant: &str, sent: &str) -> Result<(), ReadError> {

@@ -64,7 +64,7 @@ async fn a_claimed_namespace_opens_no_group_of_a_tenant() {
         let selector = format!("cluster={cluster},clusterNamespace=kafka,group={group}");
         let query = Query::from_selector(namespace, &selector).unwrap();
         let found = match admit(&context, &query, &caller).await {
-            Ok(()) => "admitted",
+            Ok(_) => "admitted",
             Err(ReadError::NotPermitted(_)) => "not permitted",
             Err(ReadError::Unauthenticated) => "unauthenticated",
             Err(other) => panic!("{other}"),

@@ -5,7 +5,8 @@ use crate::{context::Context, observe};
 use futures::future::BoxFuture;
 use klamm_plan::{
     autoscaling::{GroupSample, PartitionSample, Query, Scaler},
-    group::max_lag,
+    group::{is_read, max_lag},
+    tenancy::Grant,
 };
 use klamm_sdk::{Cluster, GroupDescription, Lag};
 use klamm_types::{Mono, Offset, Str};
@@ -87,7 +88,7 @@ impl Readings {
     async fn refresh(&self, query: &Query, caller: &Caller) -> Result<Reading, ReadError> {
         let context = &*self.context;
         let _permit = self.reads.acquire().await;
-        access::admit(context, query, caller).await?;
+        let grant = access::admit(context, query, caller).await?;
 
         if let Some(entry) = self.latest.lock().await.get(query)
             && context.now().since(entry.at) < CACHE_TIME
@@ -97,7 +98,7 @@ impl Readings {
 
         // a slow broker must not delay the reconciliations, which take turns
         let client = observe::admin(context, &query.names).await.map_err(unavailable)?.concurrent_client();
-        let (sample, has_unread) = sample(context, &client, query).await?;
+        let (sample, has_unread) = sample(context, &client, query, &grant).await?;
         let target = target(&client, query).await?;
 
         let (at, lag, produced) = (sample.at, sample.lag, sample.partitions.iter().map(|one| one.end).sum());
@@ -139,12 +140,22 @@ async fn sample(
     context: &Context,
     client: &Cluster,
     query: &Query,
+    grant: &Grant,
 ) -> Result<(GroupSample, bool), ReadError> {
     let group = Str::from(query.group.as_str());
     let mut progress = client.group_progress(&group).await.map_err(unavailable)?;
-    progress.offsets.retain(|(topic, _), _| query.topic.as_deref().is_none_or(|only| only == topic.as_str()));
+    let trend = klamm_observer::group_history(client, &group).await.map(|report| report.trend);
+    progress.offsets.retain(|(topic, _), _| match &query.topic {
+        Some(only) => only == topic.as_str(),
+        None => is_read(trend.as_ref(), topic),
+    });
+    let Some((first, _)) = progress.offsets.keys().next().cloned() else { return Err(ReadError::NoOffsets) };
+
+    progress.offsets.retain(|(topic, _), _| grant.may_read(topic));
     if progress.offsets.is_empty() {
-        return Err(ReadError::NoOffsets);
+        return Err(ReadError::NotPermitted(format!(
+            "no Topic has this namespace in spec.readers for {first}"
+        )));
     }
     let lags = client.topic_lags(&progress).await.map_err(unavailable)?;
     let GroupDescription { state, members } = client.describe_group(&group).await.map_err(unavailable)?;

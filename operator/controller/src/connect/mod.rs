@@ -9,7 +9,7 @@ mod restored;
 mod steps;
 pub(crate) mod tables;
 pub(crate) mod tenant;
-mod workers;
+pub(crate) mod workers;
 
 use crate::{caches::Caches, context::Context, error::Error, observe};
 use klamm_operator_api::Connector;

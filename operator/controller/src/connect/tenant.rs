@@ -23,14 +23,15 @@ const KIND: &str = "TenantPool";
 
 /// Returns the Cluster as the plan of this pool sees it.
 pub(super) fn view(context: &Context, names: &PoolNames, cluster: &Cluster) -> (Cluster, Option<Tenant>) {
-    let cluster = for_workers(cluster, observe::accepted(context, cluster).as_ref());
-    let Some(namespace) = &names.tenant else { return (cluster, None) };
+    let accepted = for_workers(cluster, observe::accepted(context, cluster).as_ref());
+    let Some(namespace) = &names.tenant else { return (accepted, None) };
 
     let offsets = context.caches.topics.get(namespace, &names.offsets());
-    let tenant = Tenant::new(&cluster, namespace, offsets.as_deref());
+    let tenant = Tenant::new(&accepted, namespace, offsets.as_deref())
+        .with_shared_topics(&observe::tenancy_with_readers(context, cluster));
     let status = context.tenant_pools.lock().get(names).cloned();
 
-    (tenant.view(&cluster, &connectors_of(&context.caches, names), status), Some(tenant))
+    (tenant.view(&accepted, &connectors_of(&context.caches, names), status), Some(tenant))
 }
 
 /// Asks Kafka which names the workers have had, unless their Topic says it.

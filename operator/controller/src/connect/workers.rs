@@ -34,7 +34,7 @@ pub(super) async fn of(context: &Context, names: &PoolNames) -> Result<Vec<Worke
     Ok(workers)
 }
 
-fn of_pool(context: &Context, names: &PoolNames, kind: WorkerKind) -> Vec<Worker> {
+pub(crate) fn of_pool(context: &Context, names: &PoolNames, kind: WorkerKind) -> Vec<Worker> {
     let selector = names.selector(kind);
     let home = names.home();
     let is_worker = |pod: &Pod| {

@@ -27,6 +27,8 @@ pub(crate) enum Fate {
     Deleted,
     /// These clients use it.
     InUse(String),
+    /// It is a copy on a standby, whose source still has it.
+    InSource,
     Doubtful(Doubt),
     /// Kafka has refused the deletion with this error.
     Refused(String),
@@ -37,7 +39,7 @@ impl Fate {
         match self {
             Self::Scheduled(_) => format!("{kind}DeletionScheduled"),
             Self::Deleted => format!("{kind}sDeleted"),
-            Self::InUse(_) | Self::Doubtful(_) | Self::Refused(_) => format!("{kind}sKept"),
+            Self::InUse(_) | Self::InSource | Self::Doubtful(_) | Self::Refused(_) => format!("{kind}sKept"),
         }
     }
 
@@ -59,6 +61,9 @@ impl Fate {
                  it yourself, apply the {kind} with onDelete: Delete and the annotation {}=true, and delete that",
                 annotation::DELETE_IN_USE
             ),
+            Self::InSource => {
+                format!("The {kind} was deleted, so this copy is deleted with the {data} in the source")
+            }
             Self::Doubtful(doubt) => format!("The {data} is kept because {}. {remedy}", doubt.describe(kind)),
             Self::Refused(error) => format!("The {data} is kept because Kafka refused its deletion: {error}"),
         }

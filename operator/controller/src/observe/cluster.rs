@@ -150,6 +150,11 @@ pub(crate) fn tenancy(context: &Context, cluster: &Cluster) -> Tenancy {
     accepted.map(|accepted| Tenancy::new(&accepted.spec)).unwrap_or_default()
 }
 
+/// The same with the topics that each tenant may read of the others.
+pub(crate) fn tenancy_with_readers(context: &Context, cluster: &Cluster) -> Tenancy {
+    tenancy(context, cluster).with_readers(&context.caches.topics.shared(&names(cluster)))
+}
+
 /// Returns true if this operator reconciles the Cluster and its Topics.
 pub(crate) fn is_in_charge(context: &Context, names: &Names) -> bool {
     if context.caches.lack(&names.namespace) {

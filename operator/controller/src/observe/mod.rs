@@ -20,6 +20,8 @@ pub(crate) mod warnings;
 
 pub(crate) use broker::address as broker_address;
 pub(crate) use certificates::{Authorities, AuthoritySecrets, parse_referenced, refers_to_secret};
-pub(crate) use cluster::{ClusterView, accepted, cluster, is_in_charge, recorded_operator, tenancy};
+pub(crate) use cluster::{
+    ClusterView, accepted, cluster, is_in_charge, recorded_operator, tenancy, tenancy_with_readers,
+};
 pub(crate) use nodes::trim_node;
 pub(crate) use topic::{admin, availability, cluster_of_topics, is_ending};

@@ -13,13 +13,17 @@ use k8s_openapi::{apimachinery::pkg::apis::meta::v1::Time, jiff::Timestamp};
 use klamm_client::ClientError;
 use klamm_operator_api::{Cluster, Topic};
 use klamm_plan::{
-    cluster::{Names, leaving_brokers, standby::Mirrored},
+    budget::Ledger,
+    cluster::{
+        Names, leaving_brokers,
+        standby::{Mirrored, has_sites},
+    },
     tenancy::{Tenancy, not_watched},
     topic::{self, ClusterState, Observed, Owner, Step},
 };
 use klamm_protocol::ErrorCode;
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::{BTreeMap, BTreeSet, btree_map::Entry},
     sync::Arc,
     time::Duration,
 };
@@ -43,6 +47,10 @@ pub(super) struct Batch<'a> {
     refusals: BTreeMap<TopicName, String>,
     errors: BTreeMap<TopicName, Arc<Error>>,
     retries: BTreeMap<TopicName, RetryCause>,
+    /// By the namespace of the tenant. They outlive a round, because a broker may not show the last changes yet.
+    ledgers: BTreeMap<String, Ledger>,
+    /// The last step of each topic that Kafka has accepted.
+    accepted: BTreeMap<TopicName, Step>,
 }
 
 /// The input of a round.
@@ -60,6 +68,8 @@ struct Changes {
     owners: OwnerChanges,
     kafka: BTreeMap<TopicName, Step>,
     objects: Vec<(Arc<CachedTopic>, Write)>,
+    /// The objects of tenants with a budget that have a step in `kafka`.
+    budgeted: Vec<Arc<CachedTopic>>,
     /// The topics that the operator has just changed. It reads and plans them again.
     unfinished: BTreeSet<TopicName>,
 }
@@ -73,8 +83,8 @@ impl<'a> Batch<'a> {
         state: ClusterState,
         queue: &'a Queue,
     ) -> Self {
-        let (refusals, errors, retries) = Default::default();
-        Self { context, names, cluster, tenancy, state, queue, refusals, errors, retries }
+        let (refusals, errors, retries, ledgers, accepted) = Default::default();
+        Self { context, names, cluster, tenancy, state, queue, refusals, errors, retries, ledgers, accepted }
     }
 
     /// Returns the topics that need a retry. An error of one topic does not stop the others.
@@ -85,10 +95,14 @@ impl<'a> Batch<'a> {
     ) -> BTreeMap<TopicName, RetryCause> {
         self.report_excluded(topics).await;
         let mut topics: BTreeSet<_> = topics.iter().cloned().collect();
-        for _ in 0..ROUNDS_MAX {
+        for round in 1..=ROUNDS_MAX {
             match self.observe(kafka, &topics).await {
                 Ok(view) => {
-                    let changes = self.plan(view);
+                    let mut changes = self.plan(view);
+                    self.keep_budgets(kafka, &mut changes).await;
+                    if round == ROUNDS_MAX {
+                        self.stop_repetitions(&mut changes);
+                    }
                     topics = self.apply(kafka, changes).await;
                 }
                 Err(error) => self.fail(topics.iter().cloned(), error),
@@ -147,10 +161,9 @@ impl<'a> Batch<'a> {
                 is_finalizing |= cached.is_terminating && topic::has_finalizer(&object);
                 with_restore.extend(object.spec.restore_from.is_some().then_some(name));
                 if !cached.is_terminating {
-                    query
-                        .entry(name.clone())
-                        .or_default()
-                        .extend(topic::compared_settings(&object, owner.as_ref()));
+                    let keys = query.entry(name.clone()).or_default();
+                    keys.extend(topic::compared_settings(&object, owner.as_ref()));
+                    keys.extend(self.cluster.is_some_and(has_sites).then(|| topic::CREATED.to_owned()));
                 }
             }
             view.claimants.insert(name.clone(), claimants);
@@ -191,6 +204,7 @@ impl<'a> Batch<'a> {
                     leaving: leaving.clone(),
                     may_restore: self.tenancy.permits_restore(object),
                     is_mirrored: mirrored.contains(&name),
+                    has_sites: self.cluster.is_some_and(has_sites),
                 };
                 self.plan_object(cached, &observed, &mut changes);
             }
@@ -217,7 +231,58 @@ impl<'a> Batch<'a> {
             Step::Disown => drop(changes.owners.insert(name, None)),
             Step::RemoveFinalizer => changes.objects.push((cached, Write::RemoveFinalizer)),
             Step::RecordSettings => {}
-            step => drop(changes.kafka.insert(name, step)),
+            step => {
+                changes.kafka.insert(name, step);
+                changes
+                    .budgeted
+                    .extend(cached.tenant().and_then(|one| self.tenancy.budget(one)).map(|_| cached.clone()));
+            }
+        }
+    }
+
+    /// Replaces the steps that a budget refuses with a status.
+    async fn keep_budgets(&mut self, kafka: &impl Kafka, changes: &mut Changes) {
+        let tenancy = self.tenancy;
+        let mut unread = BTreeMap::<String, Arc<Error>>::new();
+        for cached in std::mem::take(&mut changes.budgeted) {
+            let (name, tenant) = (&cached.kafka_name, cached.tenant().unwrap_or_default());
+            let (Some((prefix, budget)), Some(step)) = (tenancy.budget(tenant), changes.kafka.remove(name))
+            else {
+                continue;
+            };
+
+            let ledger = match self.ledgers.entry(tenant.to_owned()) {
+                Entry::Occupied(known) => known.into_mut(),
+                Entry::Vacant(_) if let Some(error) = unread.get(tenant) => {
+                    self.errors.insert(name.clone(), Arc::clone(error));
+                    continue;
+                }
+                Entry::Vacant(new) => match kafka.footprints(prefix).await.map_err(Arc::new) {
+                    Ok(topics) => new.insert(Ledger::new(prefix, budget, topics)),
+                    Err(error) => {
+                        self.errors.insert(name.clone(), Arc::clone(&error));
+                        unread.insert(tenant.to_owned(), error);
+                        continue;
+                    }
+                },
+            };
+
+            let object = cached.decode();
+            let Err(refusal) = ledger.charge(&object, &step) else {
+                changes.kafka.insert(name.clone(), step);
+                continue;
+            };
+            changes.unfinished.remove(name);
+            let status = topic::failed_status(&object, Time(Timestamp::now()), &refusal);
+            changes.objects.extend(status.map(|status| (Arc::clone(&cached), Write::Status(status.into()))));
+        }
+    }
+
+    /// A step that still repeats gets the growing pauses of an error, and stalls its Topic if that lasts.
+    fn stop_repetitions(&mut self, changes: &mut Changes) {
+        let repeated = changes.kafka.extract_if(.., |topic, step| self.accepted.get(topic) == Some(step));
+        for (topic, step) in Vec::from_iter(repeated) {
+            self.fail([topic], Error::NoEffect(format!("{step:?}")));
         }
     }
 
@@ -251,7 +316,10 @@ impl<'a> Batch<'a> {
         let Names { namespace, cluster } = self.names;
         for (topic, step) in steps {
             match errors.remove(&topic) {
-                None => info!(namespace, cluster, %topic, ?step, "carried out a step"),
+                None => {
+                    info!(namespace, cluster, %topic, ?step, "carried out a step");
+                    self.accepted.insert(topic, step);
+                }
                 Some(error) if error.is_retriable() || is_repeated(&error) => {
                     self.fail([topic], error.into())
                 }

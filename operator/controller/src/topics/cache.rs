@@ -7,7 +7,11 @@ use crate::{
 };
 use futures::Stream;
 use klamm_operator_api::{Topic, annotation};
-use klamm_plan::{cluster::Names, tenancy::cluster_of, topic::is_retained};
+use klamm_plan::{
+    cluster::Names,
+    tenancy::cluster_of,
+    topic::{is_copy_retained, is_retained},
+};
 use kube::{
     ResourceExt,
     runtime::watcher::{self, Event},
@@ -47,6 +51,9 @@ struct ClusterTopics {
     deleted: Deletions,
     /// True if an object has vanished without a report of its deletion.
     has_lost: bool,
+    /// The topics for which an object has readers.
+    shared: BTreeSet<TopicName>,
+    has_other_readers: bool,
 }
 
 /// Topic objects whose deletion the watch has reported, by uid. An object that is only missing from a new list is not
@@ -64,6 +71,8 @@ pub(super) struct DeletedTopic {
     pub(super) even_in_use: bool,
     /// True if the object had `onDelete: Retain`.
     pub(super) is_kept: bool,
+    /// The same for a copy on a standby.
+    pub(super) is_copy_kept: bool,
     /// The other Topic objects that claimed the topic at the time of the deletion.
     pub(super) heirs: Vec<Arc<CachedTopic>>,
 }
@@ -155,6 +164,19 @@ impl TopicCache {
         })
     }
 
+    /// Returns all Topics for the topics that have readers.
+    pub(crate) fn shared(&self, names: &Names) -> Vec<Topic> {
+        let all: Vec<_> = self.with(names, |topics| {
+            topics.shared.iter().filter_map(|name| topics.claimants.get(name)).flatten().cloned().collect()
+        });
+        all.iter().map(|topic| topic.decode()).collect()
+    }
+
+    /// Returns true if the result of [`Self::shared`] may have other readers than at the last call of this.
+    pub(crate) fn take_has_other_readers(&self, names: &Names) -> bool {
+        self.with(names, |topics| std::mem::take(&mut topics.has_other_readers))
+    }
+
     /// Returns the names of the Kafka topics that have a Topic object.
     pub(crate) fn kafka_names(&self, names: &Names) -> BTreeSet<TopicName> {
         self.with(names, |topics| topics.claimants.keys().cloned().collect())
@@ -185,7 +207,11 @@ impl TopicCache {
         let mut index = self.index();
         let Some(topics) = index.clusters.get_mut(names) else { return T::default() };
         let result = access(topics);
-        if topics.claimants.is_empty() && topics.deleted.is_empty() && !topics.has_lost {
+        if topics.claimants.is_empty()
+            && topics.deleted.is_empty()
+            && !topics.has_lost
+            && !topics.has_other_readers
+        {
             index.clusters.remove(names);
         }
         result
@@ -237,9 +263,25 @@ impl Index {
 impl ClusterTopics {
     fn insert(&mut self, topic: &Arc<CachedTopic>) {
         let claimants = self.claimants.entry(Arc::clone(&topic.kafka_name)).or_default();
+        let is_same = |other: &Arc<CachedTopic>| {
+            (&other.uid, &other.readers, other.is_terminating)
+                == (&topic.uid, &topic.readers, topic.is_terminating)
+        };
+        let has_same_readers = claimants.iter().any(is_same);
+
         claimants.retain(|other| other.uid != topic.uid);
         claimants.push(Arc::clone(topic));
         self.changed.insert(Arc::clone(&topic.kafka_name));
+        if !has_same_readers {
+            self.update_shared(&topic.kafka_name);
+        }
+    }
+
+    fn update_shared(&mut self, name: &TopicName) {
+        self.has_other_readers |= self.shared.remove(name);
+        if self.claimants.get(name).into_iter().flatten().any(|one| !one.readers.is_empty()) {
+            self.has_other_readers |= self.shared.insert(Arc::clone(name));
+        }
     }
 
     fn remove(&mut self, topic: &CachedTopic) {
@@ -259,6 +301,7 @@ impl ClusterTopics {
                 .get(annotation::DELETE_IN_USE)
                 .is_some_and(|value| value == "true"),
             is_kept,
+            is_copy_kept: is_copy_retained(&object),
             heirs,
         };
         self.deleted.insert(topic.uid.clone(), deleted);
@@ -276,6 +319,7 @@ impl ClusterTopics {
             self.claimants.insert(Arc::clone(&topic.kafka_name), others);
             self.changed.insert(Arc::clone(&topic.kafka_name));
         }
+        self.update_shared(&topic.kafka_name);
     }
 }
 

@@ -23,6 +23,7 @@ pub(super) struct CachedTopic {
     pub(super) is_terminating: bool,
     /// True if the spec or the status has a table.
     pub(super) has_table: bool,
+    pub(super) readers: Box<[String]>,
     compressed: Box<[u8]>,
     dictionary: Arc<[u8]>,
 }
@@ -47,6 +48,7 @@ impl CachedTopic {
             is_terminating: topic.metadata.deletion_timestamp.is_some(),
             has_table: topic.spec.table.is_some()
                 || topic.status.as_ref().is_some_and(|one| one.table.is_some()),
+            readers: topic.spec.readers.clone().unwrap_or_default().into(),
             compressed: compress_prepend_size_with_dict(&json, dictionary).as_slice().into(),
             dictionary: Arc::clone(dictionary),
         }

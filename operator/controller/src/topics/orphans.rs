@@ -17,7 +17,7 @@ use crate::{
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, Time};
 use klamm_operator_api::{Cluster, Topic};
 use klamm_plan::{
-    cluster::{Names, names},
+    cluster::{Names, names, standby::Mirrored},
     deletion::{Doubt, due_time},
     tenancy::Tenancy,
     topic::{Deletion, Kept, OrphanStep, Owner, status_of_heir},
@@ -44,6 +44,10 @@ struct Orphan {
     object: Option<String>,
     /// What the users are told about the step.
     fate: Option<Fate>,
+    /// True if the topic is a copy on a standby.
+    is_copy: bool,
+    /// True if it is due, and only waits for the deletion in the source.
+    awaits_source: bool,
 }
 
 impl Orphan {
@@ -67,6 +71,7 @@ impl Orphan {
         let fate = match (&self.owner.kept, self.step) {
             (_, OrphanStep::Release | OrphanStep::Delete) => return None,
             (Some(kept), _) => Fate::InUse(kept.clients.clone()),
+            (None, _) if self.awaits_source => Fate::InSource,
             (None, _) => Fate::Scheduled(self.due.clone()),
         };
         Some((self.topic.to_string(), fate))
@@ -128,15 +133,19 @@ impl Orphans {
         deletion::write_status(context, cluster, &TERMS, pending).await?;
         examined?;
 
-        let pauses =
-            orphans.iter().map(|one| one.owner.kept.as_ref().map_or(Duration::ZERO, |_| CHECK_KEPT_EVERY));
+        let may_last = |one: &Orphan| one.owner.kept.is_some() || one.awaits_source;
+        let pauses = orphans.iter().map(|one| if may_last(one) { CHECK_KEPT_EVERY } else { Duration::ZERO });
         Ok(pauses.min())
     }
 
-    /// Keeps the due topics that have clients, and forgets the kept ones that are gone.
+    /// Keeps the due topics that have clients, and forgets the kept ones that are gone. The clients of a copy are in
+    /// its source.
     async fn examine(&mut self, kafka: &impl Kafka, orphans: &mut [Orphan], now: &Time) -> Result<(), Error> {
+        await_source(kafka, orphans).await?;
+
         let guarded_period = |orphan: &Orphan| {
-            let deletion = orphan.owner.deletion.as_ref().filter(|deletion| !deletion.even_in_use)?;
+            let deletion =
+                orphan.owner.deletion.as_ref().filter(|one| !one.even_in_use && !orphan.is_copy)?;
             let period = GracePeriod { start: deletion.time.0.as_second(), end: orphan.due.0.as_second() };
 
             matches!(orphan.step, OrphanStep::Wait | OrphanStep::Delete)
@@ -177,6 +186,24 @@ impl Orphans {
     }
 }
 
+async fn await_source(kafka: &impl Kafka, orphans: &mut [Orphan]) -> Result<(), Error> {
+    let query: Query =
+        due(orphans).filter(|one| one.is_copy).map(|one| (one.topic.clone(), vec![])).collect();
+    if query.is_empty() {
+        return Ok(());
+    }
+
+    let (copies, deleted) = (kafka.read(&query).await?.topics, kafka.deleted_in_source().await?);
+    for orphan in due_mut(orphans).filter(|one| one.is_copy && !deleted.contains(&*one.topic)) {
+        if copies.get(&orphan.topic).is_some_and(|copy| orphan.owner.has_owned(&copy.id)) {
+            (orphan.step, orphan.awaits_source) = (OrphanStep::Wait, true);
+        } else {
+            orphan.release(None);
+        }
+    }
+    Ok(())
+}
+
 /// An owner whose namespace has lost its permission counts as deleted, and its topic is kept.
 fn find(
     context: &Context,
@@ -211,6 +238,7 @@ fn find(
     let times = waiting.map(|(owner, _)| owner.deletion.as_ref().map_or(now, |deletion| &deletion.time));
     let latest = times.max().unwrap_or(now).clone();
 
+    let mirrored = Mirrored::of(cluster);
     let orphan = |(topic, (mut owner, is_claimed)): (TopicName, (Owner, bool))| {
         let seen = deletions.get(owner.uid.as_str());
         // The last spec of an object that vanished unseen may have had `onDelete: Retain`.
@@ -218,8 +246,11 @@ fn find(
         let is_recorded = owner.deletion.is_some() || owner.kept.is_some();
         let is_unseen = seen.is_none() && !is_recorded && !is_claimed && !is_revoked;
         let has_heir = seen.is_some_and(|deleted| deleted.heirs.iter().any(|one| one.is_admitted(tenancy)));
-        let is_kept =
-            is_claimed || is_unseen || is_revoked || has_heir || seen.is_some_and(|deleted| deleted.is_kept);
+        let is_copy = mirrored.contains(&topic);
+        let is_promoted = !is_copy && owner.deletion.as_ref().is_some_and(|deletion| deletion.is_copy);
+        let is_retained =
+            seen.is_some_and(|deleted| if is_copy { deleted.is_copy_kept } else { deleted.is_kept });
+        let is_kept = is_claimed || is_unseen || is_revoked || has_heir || is_retained || is_promoted;
         let step = owner.orphan_step(is_kept, &latest, now);
 
         if let (OrphanStep::Schedule, Some(deleted)) = (step, seen) {
@@ -229,6 +260,7 @@ fn find(
                 topic_id: deleted.topic_id.clone(),
                 object: Some(deleted.name.clone()),
                 even_in_use: deleted.even_in_use,
+                is_copy,
             });
         }
         let deletion = owner.deletion.as_ref();
@@ -236,9 +268,10 @@ fn find(
         let object = deletion.and_then(|deletion| deletion.object.clone());
         let fate = match step {
             OrphanStep::Schedule => Some(Fate::Scheduled(due.clone())),
+            _ if is_promoted && !is_claimed => Some(Fate::Doubtful(Doubt::Promoted)),
             _ => is_unseen.then_some(Fate::Doubtful(Doubt::Unseen)),
         };
-        Orphan { topic, owner, step, due, object, fate }
+        Orphan { topic, owner, step, due, object, fate, is_copy, awaits_source: false }
     };
     found.into_iter().map(orphan).collect()
 }

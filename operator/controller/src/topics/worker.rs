@@ -12,7 +12,10 @@ use crate::{context::Context, deletion, observe, workers::Worker};
 use k8s_openapi::{apimachinery::pkg::apis::meta::v1::Time, jiff::Timestamp};
 use klamm_operator_api::Cluster;
 use klamm_plan::{
-    cluster::{Names, leaving_brokers, standby::awaits_promotion},
+    cluster::{
+        Names, leaving_brokers,
+        standby::{awaits_promotion, has_sites},
+    },
     tenancy::Tenancy,
     topic::ClusterState,
 };
@@ -28,7 +31,8 @@ pub(crate) struct TopicWorker {
     /// Uid, state and leaving brokers of the Cluster. Its other changes do not concern Topics.
     cluster: Option<(Option<String>, ClusterState, BTreeSet<BrokerId>)>,
     tenancy: Tenancy,
-    is_standby: bool,
+    /// Whether the Cluster is a standby, and whether it has sites.
+    role: (bool, bool),
     /// Number of recorded owners after the last batch. A lower one shows that somebody has deleted records.
     owner_count: usize,
     orphans: Orphans,
@@ -73,15 +77,15 @@ impl TopicWorker {
             cluster.map(leaving_brokers).unwrap_or_default(),
         ));
         let tenancy = cluster.map(|cluster| observe::tenancy(context, cluster)).unwrap_or_default();
-        let is_standby = cluster.is_some_and(awaits_promotion);
+        let role = (cluster.is_some_and(awaits_promotion), cluster.is_some_and(has_sites));
         if input != self.cluster
-            || is_standby != self.is_standby
+            || role != self.role
             || tenancy != self.tenancy
             || owner_count < self.owner_count
             || self.metadata.needs_comparison(context.now())
         {
             (self.cluster, self.tenancy) = (input, tenancy);
-            self.is_standby = is_standby;
+            self.role = role;
             self.queue.unchecked = cache.kafka_names(names);
             self.metadata.start_comparison(context.now());
             self.orphans_due.get_or_insert_default();

@@ -82,7 +82,8 @@ impl Batch<'_> {
             let new: Vec<&User> = all.iter().copied().filter(|user| user.status.is_none()).collect();
             return self.report(&new, Ok(Outcome::Stalled(tenancy::not_watched()))).await;
         }
-        let tenancy = cluster.map(|cluster| observe::tenancy(self.context, cluster));
+        let tenancy =
+            cluster.map(|cluster| observe::tenancy_with_readers(self.context, cluster).with_users(all));
         let adopts = cluster.is_some_and(|cluster| self.is_adopting(cluster));
         let (mut active, mut idle) = (vec![], vec![]);
         for user in all {

@@ -19,14 +19,10 @@ use klamm_plan::user::{
     KafkaUser, MetadataChanges, Observed, Outcome, Owner, PASSWORD, Passwords, Revocations, WorkerNames,
     has_generated_password, kafka_name, plan, secret_conflict,
 };
-use kube::{
-    Api, Resource, ResourceExt,
-    api::ObjectMeta,
-    runtime::events::{Event, EventType},
-};
+use kube::{Api, Resource, ResourceExt, api::ObjectMeta};
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
-use tracing::{info, warn};
+use tracing::info;
 
 /// The state that the Users of a Cluster share during one reconciliation.
 pub(super) struct UserWriter<'a> {
@@ -157,16 +153,7 @@ impl UserWriter<'_> {
             "The User has the password of its deleted predecessor. For a new one, run `kubectl delete secret {}`",
             user.name_any()
         );
-        let event = Event {
-            type_: EventType::Normal,
-            reason: "PasswordKept".to_owned(),
-            note: Some(note),
-            action: "WriteSecret".to_owned(),
-            secondary: None,
-        };
-        if let Err(error) = self.context.recorder.publish(&event, &user.object_ref(&())).await {
-            warn!(namespace = user.namespace(), user = user.name_any(), %error, "cannot publish an Event");
-        }
+        self.context.announce(&user.object_ref(&()), "PasswordKept", "WriteSecret", note).await;
     }
 
     async fn referenced_password(

@@ -36,7 +36,7 @@ pub use adoption::{
     is_strimzi_removed, node_host, preview_adoption, with_inherited_services,
 };
 pub use backup::bucket::bucket_secrets;
-pub use backup::{ObservedBucket, standby};
+pub use backup::{ObservedBucket, sites, standby, switchover};
 pub use balance::{
     BalanceStep, LogMove, ObservedLogDir, ObservedPlacement, PartitionPlacement, needs_placement,
 };

@@ -2,7 +2,7 @@
 
 use super::Observed;
 use crate::{Kind, cluster::backup::standby, table};
-use klamm_operator_api::{Cluster, Connect, Connector, StandbyRole, WorkerKind};
+use klamm_operator_api::{Cluster, Connect, Connector, WorkerKind};
 
 /// Returns true if the spec itself asks for this pool.
 pub(crate) fn is_named(spec: &Connect, kind: WorkerKind) -> bool {
@@ -47,7 +47,7 @@ pub fn requested_pools(cluster: &Cluster, connectors: &[Connector]) -> Vec<Worke
 /// An existing pool also stays while it may have a connector that no status records. Otherwise an edit that adds
 /// `native` would end the Java workers with their connectors.
 pub(super) fn wanted_pools(observed: &Observed) -> Vec<WorkerKind> {
-    if standby::role(&observed.cluster) == Some(StandbyRole::Standby) {
+    if standby::stops_workers(&observed.cluster) {
         return vec![];
     }
     if let Some(tenant) = &observed.tenant {

@@ -19,10 +19,11 @@ use crate::{
     tenancy::Tenancy,
 };
 use klamm_operator_api::{
-    AclPattern, AclResource, AclRule, Amounts, Cluster, ClusterSpec, ClusterStatus, Connect, ConnectStatus,
-    Connector, NativeWorkers, Resources, RestoreSource, Standby, Topic,
+    AclOperation, AclPattern, AclResource, AclRule, Amounts, Cluster, ClusterSpec, ClusterStatus, Connect,
+    ConnectStatus, Connector, NativeWorkers, Resources, RestoreSource, Standby, Topic,
 };
 use serde_json::Value;
+use std::collections::BTreeSet;
 
 #[derive(Clone, Debug)]
 pub struct Tenant {
@@ -34,6 +35,8 @@ pub struct Tenant {
     storage: Storage,
     /// True if the pool is left over from a deleted Cluster of this name, and so tells nothing about this one's data.
     pub(super) is_left_over: bool,
+    /// The topics of others that it may read.
+    shared: BTreeSet<String>,
 }
 
 impl Tenant {
@@ -64,7 +67,13 @@ impl Tenant {
             created.zip(cluster.metadata.creation_timestamp.as_ref()).is_some_and(|(own, its)| own < its);
         let is_left_over = is_older && storage == Storage::Outside && own_prefix == Some(&stem);
 
-        Self { namespace: namespace.to_owned(), prefix, stem, storage, is_left_over }
+        Self { namespace: namespace.to_owned(), prefix, stem, storage, is_left_over, shared: BTreeSet::new() }
+    }
+
+    /// `tenancy` has the readers of all Topics.
+    #[must_use]
+    pub fn with_shared_topics(self, tenancy: &Tenancy) -> Self {
+        Self { shared: tenancy.grant(Some(&self.namespace)).unwrap_or_default().shared, ..self }
     }
 
     /// Returns the topics to look up in Kafka for [`Tenant::learn`], if the pool needs that and the answer is final. A
@@ -192,6 +201,14 @@ impl Tenant {
         if rule.resource != AclResource::Cluster && name.starts_with(&prefix) {
             return Ok(rule);
         }
+        let only_reads =
+            |one: &AclOperation| matches!(one, AclOperation::Read | AclOperation::DescribeConfigs);
+        let is_read = rule.resource == AclResource::Topic
+            && rule.pattern.is_none()
+            && rule.operations.iter().all(only_reads);
+        if is_read && self.shared.contains(name) {
+            return Ok(rule);
+        }
         if name == "*" || (rule.pattern == Some(AclPattern::Prefix) && prefix.starts_with(name)) {
             return Ok(AclRule { name: Some(prefix), pattern: Some(AclPattern::Prefix), ..rule });
         }
@@ -202,8 +219,10 @@ impl Tenant {
             _ => "topic",
         };
         let star = if rule.pattern == Some(AclPattern::Prefix) { "*" } else { "" };
-        let message =
-            format!("the {kind} {name}{star} does not begin with {prefix:?}, the prefix of this namespace");
+        let readers = if is_read { ", and no Topic has this namespace in spec.readers for it" } else { "" };
+        let message = format!(
+            "the {kind} {name}{star} does not begin with {prefix:?}, the prefix of this namespace{readers}"
+        );
         Err(Refusal::new(Reason::NotPermitted, message))
     }
 }

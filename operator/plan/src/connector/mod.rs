@@ -188,6 +188,12 @@ fn locate(observed: &Observed) -> Result<(&Cluster, WorkerKind), Phase> {
         passwords::check(&observed.connector, None)?;
         return Err(Phase::Waiting(Reason::Standby, standby::AWAITS_PROMOTION.replacen("the", "The", 1)));
     }
+    if standby::stops_workers(cluster) {
+        return Err(Phase::Waiting(
+            Reason::SwitchingOver,
+            "The workers are stopped for a switchover".to_owned(),
+        ));
+    }
 
     if let Some(tenant) = &observed.tenant {
         tenant.prefix.clone()?;

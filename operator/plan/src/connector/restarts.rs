@@ -1,7 +1,8 @@
 //! Restarts after failures and on request. The status has their history, so a new operator continues with the same pauses.
 
 use super::{Instance, Observed, Step};
-use klamm_operator_api::{Restarts, RunState, TargetState, annotation};
+use crate::commands::History;
+use klamm_operator_api::{ConnectorStatus, Restarts, RunState, TargetState, annotation};
 
 const DEFAULT_ATTEMPTS: i32 = 7;
 const FIRST_PAUSE_SECONDS: i64 = 10;
@@ -10,8 +11,7 @@ const PAUSE_MAX_SECONDS: i64 = 600;
 
 pub(super) fn due(observed: &Observed, instance: &Instance, target: TargetState) -> Option<Step> {
     let state = (instance.connector.state == RunState::Failed).then_some(target);
-    let handled = observed.connector.status.as_ref().and_then(|status| status.observed_restart.as_ref());
-    if request(observed).is_some_and(|request| Some(request) != handled) {
+    if requests(observed).new_value(&observed.connector.metadata, annotation::RESTART).is_some() {
         return Some(Step::Restart { only_failed: false, state });
     }
     let is_due = instance.first_failure().is_some()
@@ -20,8 +20,20 @@ pub(super) fn due(observed: &Observed, instance: &Instance, target: TargetState)
     is_due.then_some(Step::Restart { only_failed: true, state })
 }
 
-pub(super) fn request(observed: &Observed) -> Option<&String> {
-    observed.connector.metadata.annotations.as_ref()?.get(annotation::RESTART)
+fn requests(observed: &Observed) -> History {
+    let status = observed.connector.status.as_ref();
+    History {
+        last: status.and_then(|status| status.observed_restart.clone()),
+        earlier: status.and_then(|status| status.earlier_restarts.clone()).unwrap_or_default(),
+    }
+}
+
+/// Records that the present value of the annotation is handled.
+pub(super) fn record_request(observed: &Observed, status: &mut ConnectorStatus) {
+    let History { last, earlier } =
+        requests(observed).continued(&observed.connector.metadata, annotation::RESTART);
+    status.observed_restart = last;
+    status.earlier_restarts = Some(earlier).filter(|all| !all.is_empty());
 }
 
 /// Returns the restarts since the last change of the spec.

@@ -130,7 +130,7 @@ fn record(observed: &Observed, step: &Step, outcome: &Outcome, status: &mut Conn
         (_, Outcome::Validation(validation)) if !validation.is_valid() => {}
         (Step::Restart { .. }, Outcome::Done) | (_, Outcome::Validation(_)) => {
             status.restarts = None;
-            status.observed_restart = restarts::request(observed).cloned();
+            restarts::record_request(observed, status);
         }
         (Step::Offsets(request), Outcome::Offsets(values)) => {
             status.offsets = Some(OffsetsStatus {

@@ -7,6 +7,7 @@ pub use claims::Claims;
 pub use status::{Measurement, Outcome, status};
 
 use crate::{Reason, Refusal, kafka_settings};
+use klamm_evidence::Trend;
 use klamm_metadata::config::group_def;
 use klamm_operator_api::ConsumerGroup;
 use std::{collections::BTreeMap, time::Duration};
@@ -33,6 +34,12 @@ pub fn recorded_keys(group: &ConsumerGroup) -> &[String] {
 #[must_use]
 pub fn max_lag(settings: &Settings) -> Option<Duration> {
     settings.get(MAX_LAG)?.trim().parse().ok().map(Duration::from_millis)
+}
+
+/// Returns false if the group has left this topic, which is then no part of its lag, also for autoscalers.
+#[must_use]
+pub fn is_read(trend: Option<&Trend>, topic: &str) -> bool {
+    trend.is_none_or(|trend| trend.left_topics.iter().all(|left| left != topic))
 }
 
 /// Returns the settings that the spec asks for.

@@ -9,7 +9,7 @@
 use super::template_hash;
 use crate::cluster::{
     BOOTSTRAP_SERVERS, BrokerAddresses, Observed, ValidatedCluster, ValidatedPool, access,
-    has_foreign_address, yaml,
+    has_foreign_address, standby, yaml,
 };
 use klamm_types::BrokerId;
 use serde_json::{Value, json};
@@ -130,9 +130,13 @@ pub(super) fn all(cluster: &ValidatedCluster, observed: &Observed) -> BTreeMap<S
             if pool.roles.broker {
                 settings.entry(SELECTOR.0.to_owned()).or_insert_with(|| SELECTOR.1.to_owned());
             }
-            for consent in access::consents(&cluster.accepted.spec) {
-                if !settings.contains_key(consent) {
-                    settings.insert(format!("{IF_KNOWN}{consent}"), "true".to_owned());
+            let spec = &cluster.accepted.spec;
+            standby::exclude_workers(&mut settings, &cluster.names);
+
+            let consents = access::consents(spec).map(|consent| (consent, "true"));
+            for (name, value) in consents.chain(spec.standby.as_ref().map(|_| (standby::GROUPS, ""))) {
+                if !settings.contains_key(name) {
+                    settings.insert(format!("{IF_KNOWN}{name}"), value.to_owned());
                 }
             }
             (*id, settings)

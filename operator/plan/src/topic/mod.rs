@@ -1,5 +1,6 @@
 //! The plan of a Topic: create, adopt, extend, configure or reassign a Kafka topic, and write the status.
 
+mod copy;
 mod owner;
 mod replicas;
 mod restore;
@@ -8,6 +9,7 @@ mod status;
 mod usage;
 
 pub use crate::deletion::{DELETE_AFTER_SECONDS, OrphanStep};
+pub use copy::{CREATED, is_copy_retained};
 pub use klamm_evidence::{RestorableTopic, TopicRestores};
 pub use owner::{Deletion, Kept, Owner, other_claimants, status_of_heir};
 pub use replicas::Replicas;
@@ -20,7 +22,10 @@ pub use usage::{
 
 use crate::{ConditionState, Reason, Refusal, kafka_settings, tenancy};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
-use klamm_metadata::decide::{SCHEMAS, is_internal};
+use klamm_metadata::{
+    config::topic_def,
+    decide::{SCHEMAS, is_internal},
+};
 use klamm_operator_api::{Config, OnDelete, Topic, TopicStatus, annotation};
 use klamm_types::{BrokerId, PartitionIndex};
 use std::collections::{BTreeMap, BTreeSet};
@@ -59,6 +64,8 @@ pub struct Observed {
     pub may_restore: bool,
     /// True if the Cluster is a standby that takes this topic from its source.
     pub is_mirrored: bool,
+    /// True if the Cluster has `spec.sites`, and brokers that know [`CREATED`].
+    pub has_sites: bool,
 }
 
 /// State of a Topic's Cluster.
@@ -90,6 +97,12 @@ pub struct ObservedTopic {
 }
 
 impl ObservedTopic {
+    /// Kafka reports a value in its normal form.
+    fn has(&self, key: &str, value: &str) -> bool {
+        let present = self.config.get(key).zip(topic_def(key).ok());
+        present.is_some_and(|(present, definition)| definition.is_same(present, value))
+    }
+
     #[must_use]
     pub fn partition_count(&self) -> i32 {
         i32::try_from(self.partitions.len()).unwrap_or(i32::MAX)
@@ -228,7 +241,7 @@ pub fn plan(observed: &Observed) -> Plan {
         return Plan { step: None, status: None, in_progress: true };
     }
     if observed.is_mirrored {
-        return Plan { step: None, status: status::mirrored(observed), in_progress: false };
+        return copy::plan(observed);
     }
     if let Some(plan) = restore::plan(observed) {
         return plan;
@@ -303,9 +316,8 @@ fn validate(observed: &Observed) -> Result<ValidatedTopic, Refusal> {
     if let Some(refusal) = &mut refusal {
         let Some(actual) = &observed.actual else { return Err(refusal.clone()) };
         // The refused setting may be the successor of a removed one, or the limit that makes another one safe.
-        let is_withheld = |key: &String, value: &mut String| {
-            !kafka_settings::is_harmless(key) && actual.config.get(key) != Some(&*value)
-        };
+        let is_withheld =
+            |key: &String, value: &mut String| !kafka_settings::is_harmless(key) && !actual.has(key, value);
         let changed = config.extract_if(.., is_withheld).map(|(key, _)| key);
         let removed = removed_settings(observed, actual).filter(|key| !kafka_settings::is_harmless(key));
         refusal.name_withheld(&Vec::from_iter(changed.chain(removed)));
@@ -375,6 +387,7 @@ fn change(observed: &Observed, valid: &ValidatedTopic, actual: &ObservedTopic, b
         (OnDelete::Retain, true) if is_recorded => Some(Step::Disown),
         _ if is_recorded && has_finalizer(topic) => Some(Step::RemoveFinalizer),
         _ if actual.partition_count() < valid.partitions => Some(Step::Grow { partitions: valid.partitions }),
+        _ if is_recorded && let Some(step) = copy::record_origin(observed, actual, adopted) => Some(step),
         _ => configure(observed, valid, actual).or_else(|| {
             replicas::reassign(observed, actual, replicas::desired_count(observed, valid, adopted), brokers)
         }),
@@ -389,7 +402,7 @@ fn change(observed: &Observed, valid: &ValidatedTopic, actual: &ObservedTopic, b
 }
 
 fn configure(observed: &Observed, valid: &ValidatedTopic, actual: &ObservedTopic) -> Option<Step> {
-    let differs = |(key, value): &(&String, &String)| actual.config.get(*key) != Some(*value);
+    let differs = |(key, value): &(&String, &String)| !actual.has(key, value);
     let set: BTreeMap<String, String> =
         valid.config.iter().filter(differs).map(|(key, value)| (key.clone(), value.clone())).collect();
     let may_reset = |key: &String| valid.refusal.is_none() || kafka_settings::is_harmless(key);
@@ -430,7 +443,11 @@ fn on_delete(topic: &Topic, adopted: bool) -> OnDelete {
 /// Returns true if the deletion of this object keeps its Kafka topic.
 #[must_use]
 pub fn is_retained(topic: &Topic) -> bool {
-    on_delete(topic, adopted_condition(topic) == Some(true)) == OnDelete::Retain
+    is_retained_as(topic, adopted_condition(topic) == Some(true))
+}
+
+fn is_retained_as(topic: &Topic, adopted: bool) -> bool {
+    on_delete(topic, adopted) == OnDelete::Retain
         || is_reserved(&kafka_name(topic))
         || annotation::unreadable(topic).is_some()
 }

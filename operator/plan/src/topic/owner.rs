@@ -57,6 +57,9 @@ pub struct Deletion {
     /// True if the object had the annotation [`annotation::DELETE_IN_USE`].
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub even_in_use: bool,
+    /// True if the topic was a copy on a standby. It is deleted only after the source's topic.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_copy: bool,
 }
 
 /// Returns the status with which `heir` also manages the settings of a deleted Topic, unless it has it already.

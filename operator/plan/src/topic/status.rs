@@ -1,7 +1,10 @@
 //! The status of a Topic.
 
 use super::{Observed, ObservedTopic, ValidatedTopic, config_keys, replicas::desired_count};
-use crate::{ConditionState, Conditions, Reason, Refusal};
+use crate::{
+    ConditionState, Conditions, Reason, Refusal,
+    applied::{Applied, Verdict},
+};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use klamm_operator_api::{Condition, Topic, TopicStatus};
 
@@ -19,7 +22,7 @@ pub(super) fn waiting(observed: &Observed, reason: Reason, on: String) -> Option
 }
 
 /// The status on a standby, where the source decides whether the topic exists and what it is like.
-pub(super) fn mirrored(observed: &Observed) -> Option<TopicStatus> {
+pub(super) fn mirrored(observed: &Observed, adopted: bool) -> Option<TopicStatus> {
     let Some(actual) = &observed.actual else {
         let on = "the Cluster is a standby, and has no copy of this topic; it is created after the promotion";
         return waiting(observed, Reason::Standby, on.to_owned());
@@ -29,9 +32,11 @@ pub(super) fn mirrored(observed: &Observed) -> Option<TopicStatus> {
     let conditions = conditions(observed)
         .add("Ready", ConditionState::yes(Reason::Standby, message))
         .add("Reconciling", ConditionState::no(Reason::Standby, message))
-        .add("Stalled", ConditionState::no(Reason::Progressing, "No error"));
+        .add("Stalled", ConditionState::no(Reason::Progressing, "No error"))
+        .add(ADOPTED, origin(adopted));
 
     let status = TopicStatus {
+        topic_id: Some(actual.id.clone()),
         partitions: Some(actual.partition_count()),
         replicas: Some(actual.replicas()),
         ..keep_others(observed, conditions)
@@ -103,10 +108,6 @@ pub(super) fn settled(
     brokers: i32,
 ) -> Option<TopicStatus> {
     let desired = desired_count(observed, valid, adopted);
-    let adopted = match adopted {
-        true => ConditionState::yes(Reason::FoundExisting, "The topic existed before this Topic object"),
-        false => ConditionState::no(Reason::MadeHere, "This Topic object created the topic"),
-    };
     let remark = super::restore::remark(&observed.topic, actual).unwrap_or_default();
     let ready = match actual.leaderless_count() {
         0 => ConditionState::yes(
@@ -131,11 +132,11 @@ pub(super) fn settled(
         .add("Reconciling", reconciling)
         .add("Stalled", stalled)
         .add("FullyReplicated", fully_replicated(observed, actual, desired, brokers))
-        .add(ADOPTED, adopted);
+        .add(ADOPTED, origin(adopted));
     let status = TopicStatus {
         observed_generation: observed.topic.metadata.generation,
         own_namespace: observed.topic.metadata.namespace.clone(),
-        conditions: Some(conditions.into_vec()),
+        conditions: Some(conditions.with_parts(table(&observed.topic))),
         topic_id: Some(actual.id.clone()),
         partitions: Some(actual.partition_count()),
         replicas: Some(actual.replicas()),
@@ -143,6 +144,37 @@ pub(super) fn settled(
         table: observed.topic.status.as_ref().and_then(|status| status.table.clone()),
     };
     if_changed(observed, status)
+}
+
+fn origin(adopted: bool) -> ConditionState {
+    match adopted {
+        true => ConditionState::yes(Reason::FoundExisting, "The topic existed before this Topic object"),
+        false => ConditionState::no(Reason::MadeHere, "This Topic object created the topic"),
+    }
+}
+
+/// Returns `None` unless the Topic waits for its table. The message is fixed, because that of the table has figures.
+fn table(topic: &Topic) -> Option<Applied> {
+    const PASSING: [Reason; 7] = {
+        use Reason::{
+            BucketFailed, ClusterNotReady, NoWorkers, Retrying, Starting, SwitchingOver, TaskFailed,
+        };
+        [BucketFailed, ClusterNotReady, NoWorkers, Retrying, Starting, SwitchingOver, TaskFailed]
+    };
+    topic.spec.table.as_ref()?;
+
+    let all = topic.status.as_ref().and_then(|status| status.table.as_ref()?.conditions.as_ref());
+    let is_current =
+        |one: &&Condition| one.type_ == "Ready" && one.observed_generation == topic.metadata.generation;
+    let reason = match all.into_iter().flatten().find(is_current) {
+        Some(ready) if ready.status == "True" || ready.reason == Reason::Paused.as_str() => return None,
+        Some(ready) => ready.reason.clone(),
+        None => Reason::Starting.to_string(),
+    };
+
+    let is_passing = PASSING.iter().any(|passing| passing.as_str() == reason);
+    let status = if is_passing { Verdict::InProgress } else { Verdict::Stopped };
+    Some(Applied { status, reason, message: "The table is not ready; status.table has the cause".to_owned() })
 }
 
 /// Returns the condition FullyReplicated. A spec that sets no number of replicas is satisfied with one replica per broker.

@@ -39,7 +39,10 @@ pub struct UserCertificates {
 #[must_use]
 pub fn is_sole_issuer(spec: &ClusterSpec) -> bool {
     let has_own_authority = spec.certificates.as_ref().is_some_and(|one| one.clients_authority_ref.is_some());
-    !has_own_authority && spec.standby.is_none() && spec.restore_from.is_none() && spec.adopt.is_none()
+    !has_own_authority
+        && !crate::cluster::standby::has_source(spec)
+        && spec.restore_from.is_none()
+        && spec.adopt.is_none()
 }
 
 impl Revocations {

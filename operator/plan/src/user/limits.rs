@@ -16,7 +16,17 @@ fn is_permitted(grant: &Grant, user: &User, acl: &Acl) -> bool {
         ResourceType::Cluster => acl.operation == Operation::IdempotentWrite,
         _ => false,
     };
-    is_own || is_of_own_workers(user, acl) || acl.permission == Permission::Deny || grant.prefix.is_none()
+    is_own
+        || reads_shared_topic(grant, acl)
+        || is_of_own_workers(user, acl)
+        || acl.permission == Permission::Deny
+        || grant.prefix.is_none()
+}
+
+fn reads_shared_topic(grant: &Grant, Acl { pattern, operation, .. }: &Acl) -> bool {
+    (pattern.resource_type, pattern.pattern_type) == (ResourceType::Topic, PatternType::Literal)
+        && matches!(operation, Operation::Read | Operation::Describe | Operation::DescribeConfigs)
+        && grant.shared.contains(pattern.name.as_str())
 }
 
 /// Only the user of a tenant's workers gets their topics and their group.
@@ -34,7 +44,7 @@ pub(super) fn confine_acls(grant: &Grant, user: &User, acls: &mut BTreeSet<Acl>)
     let Acl { pattern, operation, .. } = acls.iter().find(|acl| !is_permitted(grant, user, acl))?;
     let message = format!(
         "{operation:?} on {:?} {} is not permitted: this namespace has only the topics, groups and transactional ids \
-         that begin with {:?}",
+         that begin with {:?}. It can read another topic by its full name if that Topic has it in spec.readers",
         pattern.resource_type,
         pattern.name,
         grant.prefix.as_deref().unwrap_or_default()
@@ -49,7 +59,8 @@ pub(super) fn quotas(grant: &Grant, user: &User) -> (kafka::QuotaValues, Option<
     for ((name, value), (_, most)) in quotas.iter_mut().zip(kafka::quotas(&grant.quotas)) {
         let Some(most) = most else { continue };
         if value.is_some_and(|value| value > most) {
-            let message = format!("spec.quotas: this namespace may have a {name} of at most {most}");
+            let message =
+                format!("spec.quotas: the limits of this namespace leave a {name} of at most {most}");
             refusal.get_or_insert(Refusal::new(Reason::NotPermitted, message));
         }
         *value = Some(value.map_or(most, |value| value.min(most)));

@@ -8,6 +8,7 @@ data:
     inter.broker.listener.name: "BROKERS"
     klamm.control.listener: "0.0.0.0:9190"
     klamm.http.listener: "0.0.0.0:9644"
+    klamm.standby.exclude.topics: "(orders-connect(-native)?|.*klamm-worker)-(configs|status)"
     klamm.tls.certificate.file: "/etc/klamm/broker-0.crt"
     klamm.tls.key.file: "/etc/klamm/broker-0.key"
     klamm.tls.trust.file: "/etc/klamm/certs/ca.crt"
@@ -21,7 +22,7 @@ kind: ConfigMap
 metadata:
   annotations:
     klamm.dev/accepted: "{\"heldChoices\":[],\"restrictedPorts\":[{\"peers\":[{\"podSelector\":{}}],\"port\":9092,\"security\":\"5537a19a68566426\"}],\"spec\":{\"config\":{\"auto.create.topics.enable\":true},\"pools\":[{\"name\":\"brokers\",\"replicas\":1}],\"version\":\"0.1.0\"},\"spread\":true,\"version\":\"0.1.0\"}"
-    klamm.dev/hash: 614deb8d3a10d526
+    klamm.dev/hash: d0cda75baac745bd
     klamm.dev/operator: klamm-system
   labels:
     app.kubernetes.io/component: broker

@@ -11,8 +11,8 @@ fn secured() -> FakeCluster {
 }
 
 fn request_renewal(fake: &mut FakeCluster, value: &str) {
-    fake.observed.cluster.metadata.annotations =
-        Some([("klamm.dev/renew-certificates".into(), value.into())].into());
+    fake.annotate("klamm.dev/renew-certificates", value);
+    fake.annotate("klamm.dev/drop-previous-ca", value);
 }
 
 fn trusted(fake: &FakeCluster) -> Vec<String> {

@@ -1,9 +1,10 @@
-//! Four rules, over seeded edits of each field in the CRD of a Cluster, in each [`Shape`]:
+//! Five rules, over seeded edits of each field in the CRD of a Cluster, in each [`Shape`]:
 //!
 //! 1. A spec that the operator composes, after a refusal or a failed canary, deletes no data and widens no access.
 //! 2. Each pod can start with its file at each moment. The fake checks this in every round.
 //! 3. A corrected spec converges, whatever has happened before.
 //! 4. No default changes who can connect, and a Cluster that holds a choice is stalled and takes no tenant.
+//! 5. A revert restores the spec, or the condition Applied says that it has not.
 //!
 //! Between any two plans a pod may be lost, Kubernetes may refuse a kind of object or all pods, and
 //! the operator may be killed.
@@ -14,6 +15,7 @@ use crate::{
     fake::{FakeCluster, THREE},
     shape::Shape,
 };
+use klamm_operator_api::Cluster;
 use klamm_plan::{
     Kind,
     cluster::{ObservedBucket, Plan, Step, ValidatedCluster, effective_spec},
@@ -97,6 +99,10 @@ fn examples(path: &str) -> Option<Vec<Value>> {
         ("listeners.advertised.host", _) => json!(["b{id}.example", "{node}.example"]),
         ("console.basePath", _) => json!(["/kafka", "kafka/../"]),
         ("standby.bootstrapServers", _) => json!(["kafka.example:9092", "kafka.example"]),
+        ("sites.name", _) => json!(["east", "west"]),
+        ("sites.bootstrapServers", _) => json!(["other.example:9092", "other.example"]),
+        ("primary", _) => json!(["east", "north"]),
+        ("tenants.budget.storage", _) => json!(["100Gi", "much"]),
         ("version", _) => json!(["0.0.9", "9.9.9"]),
         ("rackKey", _) => json!(["topology.kubernetes.io/region", "zone"]),
         (_, "template") => json!([
@@ -129,6 +135,13 @@ fn prepare(spec: &mut Value, path: &str) {
         let is_issuer = path.contains("issuerRef");
         spec["certificates"] = json!({if is_issuer { "issuerRef" } else { "authorityRef" }: {"name": "own"}});
     }
+    if path == "primary" || path.starts_with("sites.") {
+        let site = |name: &str| json!({"name": name, "bootstrapServers": format!("{name}.example:9092")});
+        spec["sites"] = json!([site("west"), site("east")]);
+        spec["primary"] = json!("west");
+    } else if path.starts_with("standby.") {
+        spec["standby"]["bootstrapServers"] = json!("kafka.example:9092");
+    }
     let listener = spec["listeners"].as_array_mut().unwrap().last_mut().unwrap();
     if path.contains("gatewayRef") || path.contains("bootstrapHost") {
         listener["type"] = json!("sni");
@@ -152,15 +165,24 @@ fn with_field(spec: &Value, leaf: &Leaf, value: Value) -> Value {
     spec
 }
 
+fn in_west() -> FakeCluster {
+    let mut fake = FakeCluster::new(THREE);
+    let annotations = fake.observed.cluster.metadata.annotations.get_or_insert_default();
+    annotations.insert(klamm_operator_api::annotation::SITE.to_owned(), "west".to_owned());
+    fake
+}
+
 /// A field that is always refused would pass the rules without a test.
 #[test]
 fn each_field_has_a_value_that_is_accepted() {
-    let observed = FakeCluster::new(THREE).observed;
+    let observed = in_west().observed;
     let mut refused = vec![];
     for leaf in leaves("Cluster") {
         let check = |value| {
             let spec = serde_json::from_value(with_field(&first_spec(Shape::SIMPLE), &leaf, value)).unwrap();
-            ValidatedCluster::new(&observed.cluster, &spec, None, &observed.defaults).err()
+            let cluster = Cluster { spec, ..observed.cluster.clone() };
+            let error = ValidatedCluster::new(&cluster, &cluster.spec, None, &observed.defaults).err();
+            error.filter(|_| effective_spec(&cluster, None, &observed.defaults).is_none())
         };
         let errors: Option<Vec<_>> = leaf.values(examples).into_iter().map(check).collect();
         let is_exempt = NEVER_ACCEPTED.iter().any(|start| leaf.path().starts_with(start));
@@ -428,7 +450,7 @@ fn ready_cluster(leaves: &[Leaf], shape: Shape) -> FakeCluster {
 }
 
 fn started(leaves: &[Leaf], spec: Value) -> FakeCluster {
-    let mut fake = FakeCluster::new(THREE).with_revisions();
+    let mut fake = in_west().with_revisions();
     fake.change_spec(spec);
     fake.run_until(|fake| fake.observed.accepted.is_some());
     let mut run = Run::new(0, leaves, &fake);
@@ -460,6 +482,40 @@ fn edits_of_each_field_with_faults() {
     // A few hands need not have the fields from which a spec is composed.
     let is_enough = composed.iter().all(|count| *count >= 3);
     assert!(is_enough || !klamm_sweep::is_full(), "{composed:?} specs were composed");
+}
+
+/// `reverts.rs` has the annotations, and `switchover.rs` the roles of two sites.
+#[test]
+fn reverts_of_each_field_with_faults() {
+    let leaves = leaves("Cluster");
+    let ready = ready_cluster(&leaves, Shape::SIMPLE);
+    let count = klamm_sweep::scaled(leaves.len() as u64) as usize;
+
+    let mut kept = vec![];
+    for (index, leaf) in leaves.iter().enumerate().step_by(leaves.len() / count.min(leaves.len())) {
+        let mut run = Run::new(index as u64, &leaves, &ready);
+        let (first, accepted) = (run.spec.clone(), run.accepted());
+
+        let spec = run.edited(&[leaf]);
+        run.submit(spec);
+        run.run_with_faults(6);
+        run.submit(first);
+        run.run_with_faults(4);
+
+        run.fake.rules.policy = None;
+        for _ in 0..3 {
+            run.answer();
+            let plan = run.fake.plan();
+            run.carry_out(&plan, usize::MAX);
+        }
+        if run.accepted() != accepted {
+            assert_eq!(run.fake.condition("Applied").0, "False", "{}", leaf.path());
+            kept.push(leaf.path());
+        }
+        run.converge();
+    }
+
+    assert!(kept.is_empty(), "{kept:?}");
 }
 
 /// The Cluster has logins without authorization, and an external listener that does not state its authentication.

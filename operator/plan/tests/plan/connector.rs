@@ -424,3 +424,13 @@ fn each_secret_of_the_native_connectors_counts_as_a_password() {
         assert!(klamm_security::redaction::has_password(key, value), "{key}");
     }
 }
+
+#[test]
+fn a_reverted_or_empty_annotation_restarts_nothing() {
+    let mut observed = running(with_password());
+    for (value, restarts) in [("1", 1), ("2", 1), ("1", 0), ("", 0), ("2", 0), ("3", 1)] {
+        observed.connector.metadata.annotations =
+            Some([("klamm.dev/restart".to_owned(), value.to_owned())].into());
+        assert_eq!(run(&mut observed, 5).1.len(), restarts, "{value:?}");
+    }
+}

@@ -8,7 +8,9 @@ const PAGE: &str = include_str!(concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs
 pub(crate) fn check(kind: &str, conditions: Option<&Vec<Condition>>) {
     let (_, section) = PAGE.split_once(&format!("## Conditions of a {kind}\n")).unwrap();
     let section = section.split("\n## ").next().unwrap();
-    for condition in conditions.into_iter().flatten() {
+
+    // Applied repeats the reason of another condition.
+    for condition in conditions.into_iter().flatten().filter(|one| one.type_ != "Applied") {
         let reason = format!("| `{}` |", condition.reason);
         let state = format!("{}={}", condition.type_, condition.status);
         let is_described = |row: &str| {

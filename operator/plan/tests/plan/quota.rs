@@ -131,3 +131,12 @@ fn without_the_list_of_quotas_the_message_decides() {
     assert_eq!(answer("1100m"), Admission::Unchecked("no right".to_owned()));
     assert!(matches!(answer("2"), Admission::Refused(_)));
 }
+
+/// OpenShift's ClusterResourceQuota is in no namespace.
+#[test]
+fn a_quota_that_only_the_message_names_counts() {
+    for (requested, expected) in [("1100m", ""), ("1101m", "used by others: 2200m, limited: 3300m")] {
+        let refusal = exceeded("projects", "limits.cpu", [requested, "3300m", "3300m"]);
+        check(&[trial(None, Some(&refusal))], &[], &[expected]);
+    }
+}

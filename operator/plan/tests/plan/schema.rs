@@ -124,7 +124,7 @@ fn a_refusal_keeps_the_version_in_the_status() {
     assert_eq!((after.id, after.version), (Some(7), Some(2)));
     let states: Vec<_> =
         after.conditions.unwrap().into_iter().map(|one| format!("{}={}", one.type_, one.status)).collect();
-    assert_eq!(states, ["Ready=False", "Reconciling=False", "Stalled=True"]);
+    assert_eq!(states, ["Ready=False", "Reconciling=False", "Stalled=True", "Applied=False"]);
 }
 
 fn of_tenant(namespace: &str, spec: &str) -> Schema {

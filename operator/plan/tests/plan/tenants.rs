@@ -18,7 +18,11 @@ fn user(namespace: &str, name: &str) -> User {
 }
 
 pub(crate) fn grant(prefix: &str) -> Grant {
-    Grant { prefix: Some(prefix.into()), quotas: from_value(json!({"producerByteRate": 100})).unwrap() }
+    Grant {
+        prefix: Some(prefix.into()),
+        quotas: from_value(json!({"producerByteRate": 100})).unwrap(),
+        ..Grant::default()
+    }
 }
 
 #[test]

@@ -30,6 +30,7 @@ pub fn observed(spec: Value, actual: Option<ObservedTopic>) -> Observed {
         failed: None,
         may_restore: true,
         is_mirrored: false,
+        has_sites: false,
     }
 }
 
@@ -505,12 +506,40 @@ fn a_standby_neither_creates_nor_changes_a_topic_until_its_promotion() {
     for (actual, ready) in [(None, "False"), (Some(topic(1, &[])), "True")] {
         let mut o = observed(json!({"partitions": 2, "config": {"retention.ms": 1}}), actual);
         o.is_mirrored = true;
-        assert_eq!(settle(&mut o), []);
+        assert_eq!(settle(&mut o), Vec::from_iter(o.actual.is_some().then_some(Step::Own)));
         let condition = o.topic.status.clone().unwrap().conditions.unwrap().remove(0);
         assert_eq!([condition.status, condition.reason], [ready, "Standby"]);
 
         o.is_mirrored = false;
         settle(&mut o);
         assert_eq!(o.actual.unwrap().partition_count(), 2);
+    }
+}
+
+#[test]
+fn a_setting_in_another_spelling_is_not_written_again() {
+    let actual = topic(1, &[("cleanup.policy", "compact,delete"), ("min.cleanable.dirty.ratio", "0.5")]);
+    let config = json!({"cleanup.policy": "compact, delete", "min.cleanable.dirty.ratio": "0.50"});
+    let mut observed = observed(json!({"config": config}), Some(actual));
+
+    assert_eq!(settle(&mut observed), []);
+    assert_eq!(condition(&observed, "Applied"), is("True", "Done"));
+}
+
+#[test]
+fn a_promoted_topic_knows_whether_its_twin_had_created_the_topic() {
+    for (exists, adopted) in [(false, "False"), (true, "True")] {
+        let mut primary = Observed { has_sites: true, ..observed(json!({}), exists.then(|| topic(1, &[]))) };
+        settle(&mut primary);
+
+        let mut standby =
+            Observed { has_sites: true, is_mirrored: true, ..observed(json!({}), primary.actual.clone()) };
+        settle(&mut standby);
+        settle(&mut standby);
+        assert!(standby.owner.is_some(), "it owns the copy");
+
+        standby.is_mirrored = false;
+        settle(&mut standby);
+        assert_eq!((condition(&standby, "Adopted").0.as_str(), standby.owner.is_some()), (adopted, !exists));
     }
 }

@@ -11,8 +11,13 @@ fn time(seconds: i64) -> Time {
 }
 
 fn deleted(uid: &str) -> Owner {
-    let deletion =
-        Deletion { time: time(0), topic_id: Some("id".to_owned()), object: None, even_in_use: false };
+    let deletion = Deletion {
+        time: time(0),
+        topic_id: Some("id".to_owned()),
+        object: None,
+        even_in_use: false,
+        is_copy: false,
+    };
     Owner { uid: uid.to_owned(), deletion: Some(deletion), ..Owner::default() }
 }
 

@@ -342,7 +342,7 @@ fn a_user_with_the_secret_of_a_kafka_user_is_ready_while_its_spec_is_in_effect()
     crate::manual::check("User", conditions.as_ref());
     assert_eq!(
         Vec::from_iter(conditions.iter().flatten().map(|one| &one.status)),
-        ["True", "False", "False"]
+        ["True", "False", "False", "True"]
     );
 
     let revoked = outcome_before_release(&user("ann", json!({})), "ann", &fake.actual);

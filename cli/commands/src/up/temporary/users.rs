@@ -108,7 +108,8 @@ impl Users {
             endpoints.registry_url.map(|url| RegistryStatus { url, listener: listener.name.clone() });
 
         let manifest = &deployment.wanted.manifest;
-        let grant = manifest.has_cluster.then(|| Tenancy::new(&manifest.cluster.spec).admit_user(user));
+        let tenancy = Tenancy::new(&manifest.cluster.spec).with_readers(&manifest.topics);
+        let grant = manifest.has_cluster.then(|| tenancy.admit_user(user));
         let reference = user.spec.authentication.as_ref().and_then(|one| one.password_secret_ref.as_ref());
 
         let plan = plan(&Observed {

@@ -1,6 +1,7 @@
 //! Requests to Kafka for many topics at once.
 
 mod change;
+mod footprints;
 mod read;
 mod usage;
 
@@ -8,14 +9,16 @@ pub(crate) use usage::{TopicGroups, TopicTraffic};
 
 use super::TopicName;
 use crate::{context::Context, error::Error, observe};
-use klamm_client::ClientError;
+use klamm_client::{ClientError, required};
 use klamm_plan::{
+    budget::Footprint,
     cluster::Names,
     topic::{LastRequests, ObservedTopic, Step, TopicRestores},
 };
+use klamm_private::DescribeStandby;
 use klamm_protocol::ErrorCode;
 use klamm_types::{BrokerId, Str};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Resource type of topics in config requests.
 const TOPIC_RESOURCE: i8 = 2;
@@ -56,6 +59,15 @@ pub(crate) trait Kafka: Sync {
     fn last_requests(&self) -> impl Future<Output = Result<LastRequests, Error>> + Send;
 
     fn groups(&self) -> impl Future<Output = Result<TopicGroups, Error>> + Send;
+
+    /// Reads all topics with a tenant's prefix.
+    fn footprints(
+        &self,
+        prefix: &str,
+    ) -> impl Future<Output = Result<BTreeMap<String, Footprint>, Error>> + Send;
+
+    /// Returns the copies on a standby whose topic the source no longer has.
+    fn deleted_in_source(&self) -> impl Future<Output = Result<BTreeSet<String>, Error>> + Send;
 
     /// Deletes topics by id, and returns the errors of single topics.
     fn delete(&self, ids: &[String]) -> impl Future<Output = Result<DeletionErrors, Error>> + Send;
@@ -104,6 +116,18 @@ impl Kafka for Brokers<'_> {
     async fn groups(&self) -> Result<TopicGroups, Error> {
         let admin = observe::admin(self.context, self.names).await?;
         usage::groups(&*admin.client().await).await
+    }
+
+    async fn footprints(&self, prefix: &str) -> Result<BTreeMap<String, Footprint>, Error> {
+        let admin = observe::admin(self.context, self.names).await?;
+        footprints::read(&*admin.client().await, prefix).await
+    }
+
+    async fn deleted_in_source(&self) -> Result<BTreeSet<String>, Error> {
+        let client = observe::admin(self.context, self.names).await?.concurrent_client();
+        let report = required(client.call(None, &DescribeStandby).await?, "the copies")?;
+
+        Ok(report.topics.into_iter().filter(|one| one.is_deleted_in_source).map(|one| one.name).collect())
     }
 
     async fn delete(&self, ids: &[String]) -> Result<DeletionErrors, Error> {

@@ -257,3 +257,21 @@ async fn the_large_config_map_of_an_earlier_operator_is_read_and_does_not_grow()
         assert!(f.operator.api.get(&path).unwrap()["data"]["t7"].is_null());
     }
 }
+
+fn set_role(f: &Fixture, role: &str) {
+    f.merge(CLUSTER, json!({"status": {"standby": {"role": role}}}));
+}
+
+#[tokio::test]
+async fn a_copy_is_deleted_only_after_its_topic_here_and_in_the_source() {
+    let standby: fn(&mut Fixture) = |f| set_role(f, "Standby");
+    assert!(!is_kept(standby, |f| _ = f.kafka().deleted_in_source.insert("events".into())).await);
+    assert!(is_kept(standby, |_| {}).await);
+    assert!(is_kept(standby, |f| set_role(f, "Promoted")).await);
+
+    let mut f = Fixture::new().await;
+    set_role(&f, "Standby");
+    f.kafka().deleted_in_source.insert("events".into());
+    f.run(300).await;
+    assert!(f.kafka().topics.contains_key("events"));
+}

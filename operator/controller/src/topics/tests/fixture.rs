@@ -10,6 +10,7 @@ use crate::{
     },
 };
 use klamm_client::ClientError;
+use klamm_plan::budget::Footprint;
 use klamm_plan::{
     cluster::Names,
     topic::{LastRequests, ObservedTopic, Replicas, Step},
@@ -21,7 +22,7 @@ use kube::runtime::watcher::Event;
 use parking_lot::{Mutex, MutexGuard};
 use serde_json::{Value, json};
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     sync::{
         Arc,
         atomic::{AtomicU64, Ordering::Relaxed},
@@ -58,6 +59,9 @@ pub(super) struct FakeKafka {
     pub(super) last_requests: LastRequests,
     pub(super) groups: TopicGroups,
     pub(super) has_silent_broker: bool,
+    pub(super) deleted_in_source: BTreeSet<String>,
+    /// It accepts changes of settings, and forgets them.
+    pub(super) forgets_settings: bool,
     /// Number of topics in each request that changes them.
     pub(super) changes: Vec<usize>,
 }
@@ -100,6 +104,7 @@ impl Kafka for Mutex<FakeKafka> {
                     let id = format!("{name}/{}", kafka.offset);
                     kafka.topics.insert(name, ObservedTopic { id, partitions, config, ..Default::default() });
                 }
+                Step::Configure { .. } if kafka.forgets_settings => {}
                 Step::Configure { set, reset } => {
                     let config = &mut kafka.topics.get_mut(&name).unwrap().config;
                     config.extend(set);
@@ -126,6 +131,21 @@ impl Kafka for Mutex<FakeKafka> {
 
     async fn groups(&self) -> Result<TopicGroups, Error> {
         Ok(self.lock().groups.clone())
+    }
+
+    async fn footprints(&self, prefix: &str) -> Result<BTreeMap<String, Footprint>, Error> {
+        let footprint = |topic: &ObservedTopic| Footprint {
+            partitions: topic.partitions.len() as u64,
+            replication_factor: 1,
+            ..Footprint::default()
+        };
+        let kafka = self.lock();
+        let own = kafka.topics.iter().filter(|(name, _)| name.starts_with(prefix));
+        Ok(own.map(|(name, topic)| (name.to_string(), footprint(topic))).collect())
+    }
+
+    async fn deleted_in_source(&self) -> Result<BTreeSet<String>, Error> {
+        Ok(self.lock().deleted_in_source.clone())
     }
 
     async fn delete(&self, ids: &[String]) -> Result<DeletionErrors, Error> {

@@ -131,3 +131,21 @@ async fn only_lasting_outages_change_the_status() {
     )
     .await;
 }
+
+#[tokio::test]
+async fn a_step_without_effect_stalls_its_topic() {
+    let mut f = fixture::Fixture::new().await;
+    f.kafka().forgets_settings = true;
+    let path = format!("{}/events", crate::reconcile::tests::TOPICS);
+    f.merge(&path, json!({"spec": {"config": {"retention.ms": 5}}}));
+    f.run(60).await;
+
+    let conditions = f.operator.api.get(&path).unwrap()["status"]["conditions"].clone();
+    let applied = conditions.as_array().unwrap().iter().find(|one| one["type"] == "Applied").unwrap();
+    assert_eq!((&applied["status"], &applied["reason"]), (&json!("False"), &json!("NoEffect")));
+
+    f.kafka().changes.clear();
+    f.run(60).await;
+    let writes = f.kafka().changes.len();
+    assert!(writes <= 16, "{writes} writes in a minute");
+}

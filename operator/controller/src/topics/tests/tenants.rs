@@ -115,3 +115,30 @@ async fn an_operator_for_one_namespace_keeps_the_owners_that_it_cannot_see() {
     f.run(130).await;
     assert!(f.operator.api.get(OWNERS).unwrap()["data"]["a.x"].is_string());
 }
+
+#[tokio::test]
+async fn topics_of_one_batch_keep_the_budget_together() {
+    let mut f = with_tenant().await;
+    let set_budget = |f: &Fixture, partitions: i32| {
+        let spec =
+            json!({"tenants": [{"namespace": "a", "prefix": "a.", "budget": {"partitions": partitions}}]});
+        let accepted = json!({"spec": spec, "version": "0.1.0"}).to_string();
+        f.merge(CONFIG, json!({"metadata": {"annotations": {ACCEPTED_ANNOTATION: accepted}}}));
+    };
+    set_budget(&f, 3);
+    for name in ["a.x1", "a.x2", "a.x3"] {
+        let metadata = json!({"name": name, "namespace": "a", "uid": name});
+        let spec = json!({"clusterRef": {"name": "orders", "namespace": "shop"}});
+        f.merge(&path("a").replace("a.x", name), json!({"metadata": metadata, "spec": spec}));
+    }
+
+    let last = |f: &Fixture| {
+        f.operator.api.get(&(path("a") + "3")).unwrap()["status"]["conditions"][0]["reason"].clone()
+    };
+    f.run(5).await;
+    assert_eq!((last(&f), f.kafka().topics.contains_key("a.x3")), (json!("BudgetExceeded"), false));
+
+    set_budget(&f, 4);
+    f.run(5).await;
+    assert_eq!(last(&f), "Ready");
+}

@@ -44,8 +44,14 @@ pub fn judge(trials: &[Trial], quotas: &Result<Vec<ResourceQuota>, String>) -> V
             return Admission::Refused(refusal.clone());
         }
 
-        let named = Vec::from_iter(excess.as_ref().map(|excess| excess.quota.clone()));
-        match (charge(trial, excess.as_ref(), quotas.as_ref().unwrap_or(&named), &mut growth), quotas) {
+        // OpenShift's ClusterResourceQuota is not among those of the namespace.
+        let mut known = quotas.clone().unwrap_or_default();
+        let is_listed =
+            |named: &ResourceQuota| known.iter().any(|one| one.metadata.name == named.metadata.name);
+        let unlisted = excess.as_ref().map(|excess| excess.quota.clone()).filter(|named| !is_listed(named));
+        known.extend(unlisted);
+
+        match (charge(trial, excess.as_ref(), &known, &mut growth), quotas) {
             (Err(text), _) => Admission::Refused(text),
             (Ok(()), Err(error)) if excess.is_some() || trials.len() > 1 => {
                 Admission::Unchecked(error.clone())

@@ -166,6 +166,7 @@ fn check_trial(cluster: &ValidatedCluster) -> Result<(), Refusal> {
         ("spec.bucket".to_owned(), spec.bucket.is_some()),
         ("spec.restoreFrom".to_owned(), spec.restore_from.is_some()),
         ("spec.standby".to_owned(), spec.standby.is_some()),
+        ("spec.sites".to_owned(), spec.sites.is_some()),
         ("spec.certificates".to_owned(), spec.certificates.is_some()),
     ];
     for pool in pools_or_default(spec) {

@@ -6,7 +6,9 @@ pub(crate) mod bucket;
 pub(super) mod bucket_use;
 pub(super) mod restore;
 pub(super) mod restore_progress;
+pub mod sites;
 pub mod standby;
+pub mod switchover;
 
 use super::{
     Observed, ValidatedCluster,

@@ -5,7 +5,7 @@ use crate::cluster::{
     Accepted, Observed, ValidatedCluster, pools_or_default, rollout::is_ready, validated::broker_ids,
     was_ready,
 };
-use klamm_operator_api::{Cluster, ClusterSpec, Role, annotation::REBALANCE};
+use klamm_operator_api::{ClusterSpec, Role, annotation::REBALANCE};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -27,11 +27,11 @@ pub struct RebalanceRequest {
 
 impl RebalanceRequest {
     pub(in crate::cluster) fn new(
-        cluster: &Cluster,
+        commands: &crate::Commands,
         spec: &ClusterSpec,
         accepted: Option<&Accepted>,
     ) -> Self {
-        let annotation = cluster.metadata.annotations.as_ref().and_then(|all| all.get(REBALANCE).cloned());
+        let annotation = commands.last(REBALANCE).cloned();
         let brokers = |spec| pools_or_default(spec).iter().flat_map(broker_ids).count();
         let mode = |spec: &ClusterSpec| spec.balance.as_ref().and_then(|balance| balance.mode);
         let is_open = accepted.is_some_and(|previous| {

@@ -136,6 +136,7 @@ pub(super) fn phase(cluster: &ValidatedCluster, observed: &Observed, is_rolling:
     outcome.steps.extend(steps.into_iter().map(Step::Certificate));
     outcome.refusals = listeners::refusals(cluster, observed);
     outcome.refusals.extend(clients::refusal(cluster, certificates));
+    outcome.refusals.extend(renewal::refusal(cluster, observed));
     outcome
 }
 

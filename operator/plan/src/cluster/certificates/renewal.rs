@@ -1,8 +1,14 @@
 //! Renews the certificate authorities with an overlap. Each stage begins when all brokers use the certificates of the stage before.
 
 use super::{CertificateStep, ObservedAuthority, RenewalStage, RenewalStep, endorsement::may_switch};
-use crate::cluster::{Authority, Observed, Outcome, Step, ValidatedCluster, Wait};
-use klamm_operator_api::{AuthenticationType, Role, annotation};
+use crate::{
+    Reason, Refusal,
+    cluster::{Authority, Observed, Outcome, Step, ValidatedCluster, Wait},
+};
+use klamm_operator_api::{
+    AuthenticationType, Role,
+    annotation::{DROP_PREVIOUS_CA, RENEW_CERTIFICATES},
+};
 use klamm_types::BrokerId;
 
 /// Time for which the previous authority stays trusted, so that running clients can keep their certificates.
@@ -47,18 +53,48 @@ fn next_step(
     authority: &ObservedAuthority,
     observed: &Observed,
 ) -> Option<RenewalStep> {
-    let annotations = observed.cluster.metadata.annotations.as_ref();
-    let request = annotations.and_then(|all| all.get(annotation::RENEW_CERTIFICATES));
-    let is_requested = request.is_some() && request != authority.renewal_annotation.as_ref();
-    let is_needed = is_requested || authority.lifetime.needs_renewal(&observed.now);
+    let request = request(cluster, authority, observed);
+    let is_due = authority.lifetime.needs_renewal(&observed.now);
     match authority.stage {
-        RenewalStage::Idle => is_needed.then_some(RenewalStep::CreateNext),
+        RenewalStage::Idle => (is_due || request.is_some()).then_some(RenewalStep::CreateNext),
         RenewalStage::Distribution => may_switch(cluster, observed, authority).then_some(RenewalStep::Switch),
         RenewalStage::Overlap { since_seconds } => {
             let has_ended = observed.now.0.as_second() - since_seconds >= OVERLAP_SECONDS;
-            (is_needed || has_ended).then_some(RenewalStep::DropPrevious)
+            let has_consent = request.is_some_and(|value| is_annotated(observed, DROP_PREVIOUS_CA, value));
+            (is_due || has_ended || has_consent).then_some(RenewalStep::DropPrevious)
         }
     }
+}
+
+/// A revert of the annotation takes back a request that has not begun.
+fn request<'a>(
+    cluster: &'a ValidatedCluster,
+    authority: &ObservedAuthority,
+    observed: &Observed,
+) -> Option<&'a String> {
+    let value = cluster.accepted.commands.last(RENEW_CERTIFICATES)?;
+    let is_open = authority.renewal_annotation.as_ref() != Some(value);
+
+    (is_open && is_annotated(observed, RENEW_CERTIFICATES, value)).then_some(value)
+}
+
+fn is_annotated(observed: &Observed, name: &str, value: &String) -> bool {
+    observed.cluster.metadata.annotations.as_ref().and_then(|all| all.get(name)) == Some(value)
+}
+
+/// Returns an error while a requested renewal would lock out the clients that have missed the previous one.
+pub(super) fn refusal(cluster: &ValidatedCluster, observed: &Observed) -> Option<Refusal> {
+    let value = observed.certificates.authorities.values().find_map(|authority| {
+        let is_held = matches!(authority.stage, RenewalStage::Overlap { .. })
+            && next_step(cluster, authority, observed).is_none();
+        request(cluster, authority, observed).filter(|_| is_held)
+    })?;
+
+    let message = format!(
+        "the renewal {value:?} would drop the CAs from before the last renewal, and lock out each client that has not \
+         restarted since. Revert {RENEW_CERTIFICATES}, or give the annotation {DROP_PREVIOUS_CA} the same value"
+    );
+    Some(Refusal::new(Reason::RenewalNeedsConsent, message))
 }
 
 /// Returns the fingerprints of the certificates that a broker has to present and to trust.

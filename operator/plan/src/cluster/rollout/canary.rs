@@ -61,9 +61,16 @@ struct Failure {
 
 impl CanaryState {
     /// Drops the failure if the user has changed the pods' spec since, or has requested a restart.
-    pub(in crate::cluster) fn continued(accepted: &Accepted, cluster: &Cluster) -> Self {
-        let canary_failure =
-            accepted.canary.canary_failure.clone().filter(|one| one.attempt == attempt_hash(cluster));
+    pub(in crate::cluster) fn continued(
+        accepted: &Accepted,
+        cluster: &Cluster,
+        commands: &crate::Commands,
+    ) -> Self {
+        let canary_failure = accepted
+            .canary
+            .canary_failure
+            .clone()
+            .filter(|one| one.attempt == attempt_hash(cluster, commands));
         Self { canary_failure, baseline: accepted.canary.baseline.clone() }
     }
 
@@ -87,13 +94,13 @@ impl CanaryState {
 }
 
 /// Covers the fields that restart brokers, the strategy, and the user's request for a restart.
-fn attempt_hash(cluster: &Cluster) -> String {
+fn attempt_hash(cluster: &Cluster, commands: &crate::Commands) -> String {
     let spec = &cluster.spec;
     let names = pools_or_default(spec).into_iter().map(|pool| Pool { name: pool.name, ..Pool::default() });
     let pods =
         guard::changes_of_pods(&ClusterSpec { pools: Some(names.collect()), ..ClusterSpec::default() }, spec);
     let strategy = spec.rollout.as_ref().and_then(|rollout| rollout.strategy);
-    let restart = cluster.metadata.annotations.as_ref().and_then(|all| all.get(annotation::RESTART));
+    let restart = commands.last(annotation::RESTART);
     crate::hash(&json!([pods, strategy, restart]).to_string())
 }
 
@@ -209,7 +216,7 @@ fn record_failure(
 
     let mut restored = state.canary_failure.take().map(|earlier| earlier.restored).unwrap_or_default();
     restored.extend(changes);
-    let attempt = attempt_hash(&observed.cluster);
+    let attempt = attempt_hash(&observed.cluster, &cluster.accepted.commands);
     state.canary_failure = Some(Failure { attempt, message, restored, halted });
 }
 

@@ -94,5 +94,5 @@ fn reason(
 
 /// Returns true if a user has requested a restart of this pod. Other pods have the same annotation as the template.
 fn is_restart_requested(set: &ObservedStatefulSet, pod: &ObservedPod) -> bool {
-    pod.restart.is_some() && pod.restart != set.restart
+    pod.restart.as_ref().is_some_and(|value| !value.trim().is_empty()) && pod.restart != set.restart
 }

@@ -10,14 +10,14 @@ pub(super) mod wait;
 
 use super::{
     Observed, ValidatedCluster, Wait, access, admission,
-    backup::{self, bucket_use},
+    backup::{self, bucket_use, standby},
     certificates,
     network::addresses,
     nodes,
     rollout::{disruption, version::Version},
     storage::{damage, disks, volume_size},
 };
-use crate::{ConditionState, Conditions, Reason, Refusal, tenancy};
+use crate::{ConditionState, Conditions, Reason, Refusal, applied::Applied, tenancy};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use klamm_operator_api::{
     AuthenticationType, BalanceStatus, BrokerStatus, Cluster, ClusterStatus, ClusterSummary, ControllerRole,
@@ -112,7 +112,7 @@ pub(super) fn of(spec: Spec<'_>, observed: &Observed, progress: &Progress) -> Op
         )
         .add_if_some(bucket_use::CONDITION, in_effect.and_then(|spec| bucket_use::condition(spec, observed)))
         .add_if_some(backup::RESTORING, valid.and_then(|valid| backup::restoring(valid, observed)));
-    let conditions = health::add(conditions, valid, observed).into_vec();
+    let conditions = health::add(conditions, valid, observed).with_parts(parts(&observed.cluster));
     let (brokers, controllers) = match valid {
         Some(valid) => {
             let (brokers, controllers) = brokers_and_controllers(valid, observed);
@@ -145,6 +145,22 @@ pub(super) fn of(spec: Spec<'_>, observed: &Observed, progress: &Progress) -> Op
         restore: super::backup::restore_progress::status(observed),
     };
     (observed.cluster.status.as_ref() != Some(&status)).then_some(status)
+}
+
+/// The workers and the role, if the Cluster has them.
+fn parts(cluster: &Cluster) -> impl Iterator<Item = Applied> {
+    let generation = cluster.metadata.generation;
+    let status = cluster.status.as_ref();
+    let of_role = status.and_then(|status| status.standby.as_ref());
+    let of_workers = status.and_then(|status| status.connect.as_ref()?.conditions.as_ref());
+
+    let has_role = standby::has_source(&cluster.spec) || of_role.is_some();
+    let role =
+        Applied::of_part("status.standby", of_role.and_then(|one| one.conditions.as_ref()), generation);
+    let has_workers = cluster.spec.connect.is_some() && !standby::stops_workers(cluster);
+    let workers = Applied::of_part("status.connect", of_workers, generation);
+
+    has_role.then_some(role).into_iter().chain(has_workers.then_some(workers))
 }
 
 /// The chart's admission policy compares these pools with the spec before it lets a user delete the Cluster.

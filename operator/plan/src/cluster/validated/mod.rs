@@ -2,12 +2,12 @@
 
 use super::{
     Authority, CanaryState, Choices, Names, OptionalSettings, Roles, access,
-    backup::bucket,
+    backup::{bucket, sites},
     balance,
     config::{broker_config, live_settings, otlp_config, security_config},
     rollout::version::Version,
 };
-use crate::{Reason, Refusal, console::ValidatedConsole, kafka_settings};
+use crate::{Commands, Reason, Refusal, console::ValidatedConsole, kafka_settings};
 use k8s_openapi::api::core::v1::ResourceRequirements;
 use klamm_operator_api::{Cluster, ClusterSpec, OnDelete, Pool, Role, RolloutStrategy, annotation};
 use klamm_types::BrokerId;
@@ -64,7 +64,7 @@ pub struct ValidatedCluster {
     pub rollout_paused: bool,
     pub strategy: Option<RolloutStrategy>,
     pub soak_millis: u64,
-    /// Value of the annotation [`annotation::RESTART`]. A new value restarts the brokers.
+    /// The last new value of the annotation [`annotation::RESTART`].
     pub restart: Option<String>,
     /// Namespace of the operator.
     pub operator_namespace: String,
@@ -109,6 +109,8 @@ pub struct Accepted {
     /// The peers of the ports that are not open to all, also those of earlier specs that brokers still serve.
     #[serde(default, rename = "restrictedPorts", skip_serializing_if = "Vec::is_empty")]
     pub restricted_ports: Vec<super::RestrictedPort>,
+    #[serde(default, skip_serializing_if = "Commands::is_empty")]
+    pub commands: Commands,
     #[serde(flatten)]
     pub canary: CanaryState,
     #[serde(flatten)]
@@ -185,6 +187,7 @@ impl ValidatedCluster {
         resources::check_new_requests(spec, accepted.map(|accepted| &accepted.spec))?;
         crate::tenancy::check(&names, spec)?;
         bucket::check(cluster, spec, accepted)?;
+        sites::check(cluster, spec, accepted)?;
         let previous_version = accepted.map(|accepted| accepted.version.clone());
         let version = version(spec, accepted, defaults)?;
         let pools = limits::pools(spec, defaults.brokers_max)?;
@@ -202,6 +205,7 @@ impl ValidatedCluster {
         super::config::oauth_issuer::check(spec, &version, accepted.map(|accepted| &accepted.spec))?;
         let pinned = live_settings::pin(&mut pools, spec, accepted);
         let image = spec.image.clone();
+        let commands = Commands::continued(accepted.map(|accepted| &accepted.commands), &cluster.metadata);
         let valid = Self {
             image: image.unwrap_or_else(|| format!("{}/klamm-broker:{version}", defaults.registry)),
             pools,
@@ -210,11 +214,7 @@ impl ValidatedCluster {
             rollout_paused: rollout.pause.unwrap_or_default(),
             strategy: rollout.strategy.or(rollout.soak.as_ref().map(|_| RolloutStrategy::Canary)),
             soak_millis: duration::millis("spec.rollout.soak", rollout.soak.as_deref().unwrap_or("30s"))?,
-            restart: cluster
-                .metadata
-                .annotations
-                .as_ref()
-                .and_then(|all| all.get(annotation::RESTART).cloned()),
+            restart: commands.last(annotation::RESTART).cloned(),
             rack_key: spec.rack_key.clone().unwrap_or_else(|| limits::ZONE.to_owned()),
             operator_namespace: defaults.namespace.clone(),
             assigned_ids: defaults.assigned_ids,
@@ -229,10 +229,11 @@ impl ValidatedCluster {
                 copied: accepted.is_some_and(|accepted| accepted.copied),
                 pinned,
                 canary: accepted
-                    .map(|accepted| CanaryState::continued(accepted, cluster))
+                    .map(|accepted| CanaryState::continued(accepted, cluster, &commands))
                     .unwrap_or_default(),
                 restricted_ports: super::network::peers::restricted_ports(spec, &listeners, accepted),
-                rebalance: balance::RebalanceRequest::new(cluster, spec, accepted),
+                rebalance: balance::RebalanceRequest::new(&commands, spec, accepted),
+                commands,
             },
             names,
             version,

@@ -3,7 +3,10 @@
 use super::{Accepted, Defaults, ValidatedCluster, guard};
 use crate::{
     Reason, Refusal,
-    cluster::{Observed, access, backup::bucket_use},
+    cluster::{
+        Observed, access,
+        backup::{bucket_use, sites},
+    },
 };
 use klamm_operator_api::{Cluster, ClusterSpec};
 
@@ -31,6 +34,7 @@ pub(in crate::cluster) fn serve(
         access::check_copy(&cluster.spec, &valid.accepted.spec, accepted).map(|()| valid)
     };
     let rejected = observed.and_then(|observed| observed.rejected.as_deref());
+    let spec = &sites::write_out(cluster, spec, accepted);
     let mut served = without_refused(spec, accepted, rejected, validate)?;
 
     // The way back comes second. Otherwise it could replace a refused value, and so release the rest of its edit.

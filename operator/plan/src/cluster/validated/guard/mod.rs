@@ -142,17 +142,22 @@ fn apply_valid(
     mut changes: Vec<Change>,
     check: impl Fn(&ClusterSpec) -> Result<(), Refusal>,
 ) -> (Value, Vec<Refusal>) {
+    // Neither of these fields is valid without the others.
+    let is_of_sites = |change: &Change| ["primary", "sites", "standby"].contains(&change.path[0].as_str());
+    let of_sites = Vec::from_iter(changes.iter().filter(|change| is_of_sites(change)).cloned());
+
     let mut tree = start.clone();
     loop {
         let (mut refusals, count) = (vec![], changes.len());
         changes.retain(|change| {
-            let changed = change.apply(&tree);
+            let together = if is_of_sites(change) { &of_sites[..] } else { std::slice::from_ref(change) };
+            let changed = together.iter().fold(tree.clone(), |tree, one| one.apply(&tree));
             let refusal = to_spec(&changed).and_then(|spec| check(&spec)).err();
             if refusal.is_none() {
                 tree = changed;
             }
             let is_refused = refusal.is_some();
-            refusals.extend(refusal);
+            refusals.extend(refusal.filter(|one| !refusals.contains(one)));
             is_refused
         });
         if changes.len() == count || changes.is_empty() {
