@@ -191,8 +191,10 @@ fn replace_process(rules: Rules<'_>, new: &Registration, most: usize) -> Vec<Rec
         || mutants::AssumeCleanShutdown.active();
     let empty = new.empty_directory().map(|index| new.directories[index]);
     let has_new_volume = |partition: &Partition| {
+        // An only replica can cut no other one, and continues from the bucket.
+        let is_empty = |id| empty == Some(id) && partition.replicas.len() > 1;
         let directory = partition.directory_of(new.id);
-        directory.is_some_and(|id| !id.is_reserved() && (!new.directories.contains(&id) || empty == Some(id)))
+        directory.is_some_and(|id| !id.is_reserved() && (!new.directories.contains(&id) || is_empty(id)))
             && !mutants::ElectEmptyReplica.active()
     };
     let concerned = |partition: &Partition| {

@@ -1,6 +1,8 @@
 //! Voters that return with an empty disk, and nodes that join the quorum by themselves.
 
-use super::{Durability, Layout, Node, SETTLE, Setup, TOPIC, check, require, voters};
+use super::{
+    Durability, Layout, Node, SETTLE, Setup, TOPIC, check, check_seeds, has_record, require, voters,
+};
 use crate::{
     Simulation, Violation,
     invariants::{Invariants, Promise},
@@ -148,8 +150,9 @@ async fn last_replica_is_formatted_again(simulation: Simulation) -> Result<(), V
     let invariants = Invariants::listen(&simulation, Promise::Everything);
     let layout = Layout { brokers: 3, ..Layout::single(Durability::Replicated) };
     let setup = Setup::start_with_layout(&simulation, layout).await;
-    let victim = setup.create_topic("delete").await;
-    setup.produce(victim, "committed", -1).await;
+    let leader = setup.create_topic("delete").await;
+    setup.produce(leader, "<committed>", -1).await;
+    let victim = setup.node(simulation.random().within(1..4) as i32);
     simulation.sleep(SETTLE).await;
 
     format_as_at_first(victim);
@@ -161,7 +164,7 @@ async fn last_replica_is_formatted_again(simulation: Simulation) -> Result<(), V
 
     let image = victim.broker().unwrap().metadata.image();
     let leads = image.topic(TOPIC).unwrap().indexed().any(|(_, one)| one.leader.0 == victim.id);
-    require(!leads, "the empty replica leads")?;
+    require(!leads || has_record(victim, "<committed>"), "the empty replica leads")?;
     invariants.result()
 }
 
@@ -233,7 +236,7 @@ fn an_empty_node_with_its_first_directory_id_elects_nobody() {
 
 #[test]
 fn an_empty_replica_with_its_first_directory_id_does_not_lead() {
-    check(last_replica_is_formatted_again, mutants::ElectEmptyReplica);
+    check_seeds(last_replica_is_formatted_again, mutants::ElectEmptyReplica, 0..12);
 }
 
 #[test]
