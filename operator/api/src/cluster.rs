@@ -67,7 +67,7 @@ use serde::{Deserialize, Serialize};
         name = "RPO",
         type_ = "integer",
         json_path = ".status.standby.rpoSeconds",
-        description = "Seconds by which a standby is behind its source"
+        description = "Seconds by which a standby is behind its source at most"
     ),
     printcolumn(name = "Age", type_ = "date", json_path = ".metadata.creationTimestamp"),
     validation = Rule::new("self.metadata.name.matches('^[a-z][-a-z0-9]{0,29}$')")

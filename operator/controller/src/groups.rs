@@ -128,8 +128,9 @@ impl Pass<'_> {
         let mut idle = vec![];
         let mut due = vec![];
         for group in all.iter().copied() {
-            if let Some(outcome) = claims.check(group).err().map(Outcome::Stalled).or_else(|| waiting.clone())
-            {
+            let invalid = || waiting.as_ref().and_then(|_| klamm_plan::group::settings(group).err());
+            let refusal = claims.check(group).err().or_else(invalid);
+            if let Some(outcome) = refusal.map(Outcome::Stalled).or_else(|| waiting.clone()) {
                 worker.compared.remove(&identity(group));
                 idle.push((group, outcome));
             } else if worker.is_due(group) {

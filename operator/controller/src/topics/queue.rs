@@ -60,6 +60,13 @@ impl Queue {
         batch
     }
 
+    /// Leaves failed topics to their retries. A step without effect moves the metadata log, and so would never pause.
+    pub(super) fn skip_failed(&mut self) {
+        let has_failed =
+            |topic: &TopicName| self.retries.get(topic).is_some_and(|one| one.cause == RetryCause::Error);
+        self.unchecked.retain(|topic| !has_failed(topic));
+    }
+
     /// Returns the time for which all reconciliations of the topic have ended with `cause`.
     pub(super) fn duration(&self, topic: &str, cause: RetryCause, now: Mono) -> Duration {
         self.retries

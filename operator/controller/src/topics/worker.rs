@@ -78,15 +78,17 @@ impl TopicWorker {
         ));
         let tenancy = cluster.map(|cluster| observe::tenancy(context, cluster)).unwrap_or_default();
         let role = (cluster.is_some_and(awaits_promotion), cluster.is_some_and(has_sites));
-        if input != self.cluster
+        let has_changed = input != self.cluster
             || role != self.role
             || tenancy != self.tenancy
-            || owner_count < self.owner_count
-            || self.metadata.needs_comparison(context.now())
-        {
+            || owner_count < self.owner_count;
+        if has_changed || self.metadata.needs_comparison(context.now()) {
             (self.cluster, self.tenancy) = (input, tenancy);
             self.role = role;
             self.queue.unchecked = cache.kafka_names(names);
+            if !has_changed {
+                self.queue.skip_failed();
+            }
             self.metadata.start_comparison(context.now());
             self.orphans_due.get_or_insert_default();
         }

@@ -3,7 +3,11 @@
 //! It owns the copy, which is deleted once the Topic is deleted here and the topic in the source. After a promotion it
 //! must know whether its twin had created the topic or adopted it, so the primary records that in a setting.
 
-use super::{Observed, ObservedTopic, Plan, Step, adopted_condition, is_owner, is_retained_as, status};
+use super::{
+    Observed, ObservedTopic, Plan, Step, adopted_condition, is_owner, is_retained_as, refusal_plan, status,
+    valid_settings,
+};
+use crate::Refusal;
 use klamm_operator_api::Topic;
 
 pub const CREATED: &str = "klamm.operator.created";
@@ -15,6 +19,11 @@ pub fn is_copy_retained(topic: &Topic) -> bool {
 }
 
 pub(super) fn plan(observed: &Observed) -> Plan {
+    // A failover is too late to learn of this.
+    if let Some(refusal) = Refusal::join(valid_settings(observed.topic.spec.config.as_ref()).1) {
+        return refusal_plan(observed, &refusal);
+    }
+
     let recorded = adopted_condition(&observed.topic);
     let adopted = match &observed.actual {
         Some(actual) if observed.has_sites => !actual.has(CREATED, "true"),

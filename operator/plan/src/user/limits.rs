@@ -42,8 +42,9 @@ fn is_of_own_workers(user: &User, Acl { pattern, .. }: &Acl) -> bool {
 /// Removes the ACLs that reach beyond the namespace, and returns the error of the first.
 pub(super) fn confine_acls(grant: &Grant, user: &User, acls: &mut BTreeSet<Acl>) -> Option<Refusal> {
     let Acl { pattern, operation, .. } = acls.iter().find(|acl| !is_permitted(grant, user, acl))?;
+    let star = if pattern.pattern_type == PatternType::Prefixed { "*" } else { "" };
     let message = format!(
-        "{operation:?} on {:?} {} is not permitted: this namespace has only the topics, groups and transactional ids \
+        "{operation:?} on {:?} {}{star} is not permitted: this namespace has only the topics, groups and transactional ids \
          that begin with {:?}. It can read another topic by its full name if that Topic has it in spec.readers",
         pattern.resource_type,
         pattern.name,

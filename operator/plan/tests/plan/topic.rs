@@ -517,6 +517,15 @@ fn a_standby_neither_creates_nor_changes_a_topic_until_its_promotion() {
 }
 
 #[test]
+fn a_standby_refuses_an_invalid_setting_before_its_promotion() {
+    let mut observed = observed(json!({"config": {"nosuch": 1}}), Some(topic(1, &[])));
+    observed.is_mirrored = true;
+
+    assert_eq!(settle(&mut observed), []);
+    assert_eq!(condition(&observed, "Applied"), is("False", "InvalidConfig"));
+}
+
+#[test]
 fn a_setting_in_another_spelling_is_not_written_again() {
     let actual = topic(1, &[("cleanup.policy", "compact,delete"), ("min.cleanable.dirty.ratio", "0.5")]);
     let config = json!({"cleanup.policy": "compact, delete", "min.cleanable.dirty.ratio": "0.50"});

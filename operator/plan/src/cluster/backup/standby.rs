@@ -134,11 +134,16 @@ pub fn status(
         conditions: Some(phase.add_to(Conditions::new(known, cluster.metadata.generation, now)).into_vec()),
         site: switchover.and_then(|state| state.site.clone()),
         workers_stopped: switchover.is_some_and(|state| state.stops_workers).then_some(true),
-        rpo_seconds: report.rpo_millis.filter(|_| is_standby).map(round_up),
+        rpo_seconds: report.rpo_millis.filter(|_| is_standby).map(rpo_seconds),
         offsets_age_seconds: report.offsets_age_millis.filter(|_| is_standby).map(round_up),
         stopped_partitions: is_standby.then_some(report.stopped_partitions.cast_signed()),
         problems: Some(Vec::from_iter(problems)).filter(|all| !all.is_empty()),
     })
+}
+
+/// A copy that keeps up causes no writes of the status.
+fn rpo_seconds(millis: u64) -> i64 {
+    if millis <= 5000 { 5 } else { round_up(millis) }
 }
 
 /// Returns the phase of a standby that has never followed its source. The loss of one that it has followed is a matter

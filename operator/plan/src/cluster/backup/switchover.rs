@@ -21,6 +21,9 @@ const RPO_MAX_MILLIS: u64 = 10_000;
 /// A note is one setting of the brokers.
 const OBSTACLE_BYTES_MAX: usize = 600;
 
+const SAME_SITE: &str = "the Cluster at the other site's address has the name of this site; correct the annotation \
+                         klamm.dev/site, or the addresses in spec.sites";
+
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 enum Stage {
@@ -213,7 +216,7 @@ pub fn plan(observed: &Observed) -> Plan {
     let other = observed.other.as_ref().map_err(String::clone).and_then(|site| {
         let note = Note::of(site)?.filter(|note| !note.site.is_empty()).ok_or("it has no spec.sites yet")?;
         match note.site == observed.site {
-            true => Err(format!("it has the same annotation {}", annotation::SITE)),
+            true => Err(SAME_SITE.to_owned()),
             false => Ok(Other { site, note }),
         }
     });
@@ -221,6 +224,12 @@ pub fn plan(observed: &Observed) -> Plan {
         _ if site.is_none() => Decision::new(Stage::Idle, Phase::Done("The Cluster has no sites".to_owned())),
         true => of_standby(observed, &note, &other),
         false => of_primary(observed, &note, &other),
+    };
+
+    // The advice to fail over would be wrong here.
+    let phase = match &other {
+        Err(error) if error == SAME_SITE => Refusal::new(Reason::InvalidSpec, SAME_SITE).into(),
+        _ => phase,
     };
 
     // A step acts only on a stored note. A grant is stored after its step.
