@@ -433,6 +433,8 @@ fn is_no_wider(path: &str, value: &Value, spec: &Value, other: &Value, has_faile
         _ if top == "console" || top == "registry" => {
             spec[top].is_null() || (path == "console.readOnly" && value == true)
         }
+        // It never has the only copy of a record, so a failed canary may take it back.
+        _ if top == "replicationBucket" => has_failed && spec[top].is_null(),
         "authorization.enabled" => value == true,
         "authorization.superUsers" => is_subset(value, &other[top]["superUsers"]),
         "config" => guarded(value) == guarded(&other[top]),
