@@ -49,7 +49,7 @@ spec:
     - jsonPath: .status.standby.role
       name: Role
       type: string
-    - description: Seconds by which a standby is behind its source
+    - description: Seconds by which a standby is behind its source at most
       jsonPath: .status.standby.rpoSeconds
       name: RPO
       type: integer
