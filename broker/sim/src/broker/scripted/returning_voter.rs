@@ -145,7 +145,7 @@ async fn majority_is_formatted_again(simulation: Simulation, is_late: bool) -> R
     require(setup.cluster.nodes.iter().all(has_topic), "the empty nodes have outvoted the survivor")
 }
 
-/// All nodes crash, and the last one to return has a new disk with its first directory id. It must not lead.
+/// All nodes crash, and one returns with a new disk and its first directory id. It may be the last to leave the ISR.
 async fn last_replica_is_formatted_again(simulation: Simulation) -> Result<(), Violation> {
     let invariants = Invariants::listen(&simulation, Promise::Everything);
     let layout = Layout { brokers: 3, ..Layout::single(Durability::Replicated) };
@@ -157,9 +157,7 @@ async fn last_replica_is_formatted_again(simulation: Simulation) -> Result<(), V
 
     format_as_at_first(victim);
     setup.others(victim).iter().for_each(|node| node.host.kill());
-    setup.others(victim).iter().for_each(|node| node.host.restart());
-    simulation.sleep(SETTLE).await;
-    victim.host.restart();
+    setup.cluster.nodes.iter().for_each(|node| node.host.restart());
     simulation.sleep(SETTLE).await;
 
     let image = victim.broker().unwrap().metadata.image();

@@ -74,8 +74,19 @@ impl FakeCluster {
         true
     }
 
+    /// Such a broker has neither replicas nor a vote, and only waits for its StatefulSet to stop it.
+    fn is_released(&self, id: BrokerId) -> bool {
+        let observed = &self.observed;
+        klamm_plan::cluster::effective_spec(&observed.cluster, observed.accepted.as_ref(), &observed.defaults)
+            .is_some_and(|cluster| cluster.brokers().all(|(_, other)| other != id))
+    }
+
     fn check_file(&self, id: BrokerId, template: &Value) {
         let settings = self.settings_of_pod(id);
+        if settings.is_empty() && self.is_released(id) {
+            return;
+        }
+
         let container = template["spec"]["containers"][0].to_string();
         assert_eq!(settings.get("node.id"), Some(&id.to_string()), "broker {id} has no file of its own");
         for (key, value) in &settings {
