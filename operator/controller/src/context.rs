@@ -16,6 +16,7 @@ use klamm_operator_api::ConnectStatus;
 use klamm_plan::{
     cluster::{BROKERS_MAX, Defaults, Names, Tenure},
     connect::PoolNames,
+    connector::Repetition,
 };
 use klamm_types::Mono;
 use klamm_world::World;
@@ -64,6 +65,8 @@ pub(crate) struct Context {
     readings: Mutex<HashMap<(String, String), Readings>>,
     /// The states of the tenants' pools, for their Connectors.
     pub(crate) tenant_pools: Mutex<BTreeMap<PoolNames, ConnectStatus>>,
+    /// By namespace and name of the Connector.
+    pub(crate) repetitions: Mutex<HashMap<(String, String), Repetition>>,
 }
 
 impl Context {
@@ -98,6 +101,7 @@ impl Context {
             routes: Mutex::default(),
             readings: Mutex::default(),
             tenant_pools: Mutex::default(),
+            repetitions: Mutex::default(),
         }
     }
 

@@ -65,7 +65,8 @@ impl RolloutMetrics {
 
         for (family, kind) in &self.conditions {
             if let Some(status) = status {
-                let mut conditions = status.conditions.iter().flatten();
+                let of_role = status.standby.iter().flat_map(|standby| &standby.conditions);
+                let mut conditions = status.conditions.iter().chain(of_role).flatten();
                 let is_true = conditions.any(|one| one.type_ == *kind && one.status == "True");
                 family.get_or_create(&labels).set(f64::from(is_true));
             } else {
@@ -95,5 +96,13 @@ mod tests {
         );
         metrics.set(&names, None);
         assert!(!registry.encode().contains("orders"));
+
+        let stalled = serde_json::json!({
+            "type": "Stalled", "status": "True", "reason": "TwoPrimaries", "message": "",
+            "lastTransitionTime": "2027-01-01T00:00:00Z",
+        });
+        let status = serde_json::json!({"standby": {"role": "Promoted", "conditions": [stalled]}});
+        metrics.set(&names, Some(&serde_json::from_value(status).unwrap()));
+        assert!(registry.encode().contains(r#"stalled{cluster_namespace="shop",cluster_name="orders"} 1"#));
     }
 }

@@ -28,6 +28,11 @@ pub(crate) async fn reconcile(connector: Arc<Connector>, context: Arc<Context>) 
         outcome = Some(steps::carry_out(&observed, &step).await);
     }
     let report = report(&observed, outcome.as_ref());
+    if let Some(repetition) = report.repetition {
+        let mut all = context.repetitions.lock();
+        all.retain(|(namespace, name), _| context.caches.connectors.get(namespace, name).is_some());
+        all.insert(key(&connector), repetition);
+    }
     if connector.status.as_ref() != Some(&report.status) {
         apply::write_status(&context, &context.caches.connectors, &connector, &report.status).await?;
         let state = report.status.conditions.iter().flatten().next().map(|ready| &ready.message);
@@ -37,6 +42,10 @@ pub(crate) async fn reconcile(connector: Arc<Connector>, context: Arc<Context>) 
         workers::refresh_volumes(&context, &names, &observed.workers).await?;
     }
     Ok(Action::requeue(Duration::from_millis(report.requeue_millis)))
+}
+
+fn key(connector: &Connector) -> (String, String) {
+    (connector.namespace().unwrap_or_default(), connector.name_any())
 }
 
 async fn read(context: &Context, names: &PoolNames, connector: &Connector) -> Result<Observed, Error> {
@@ -75,6 +84,8 @@ async fn read(context: &Context, names: &PoolNames, connector: &Connector) -> Re
         connector: connector.clone(),
         now: Time(Timestamp::now()),
         workers,
+        // A Connector without a status may be the successor of a deleted one.
+        repetition: context.repetitions.lock().remove(&key(connector)).filter(|_| connector.status.is_some()),
     })
 }
 

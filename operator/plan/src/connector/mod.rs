@@ -4,6 +4,7 @@ mod health;
 mod instance;
 pub(crate) mod passwords;
 mod placement;
+mod repetition;
 mod restarts;
 mod settings;
 mod status;
@@ -13,6 +14,7 @@ mod validation;
 pub use health::check_health;
 pub use instance::{Assignment, Goal, Instance, Progress};
 pub use placement::pool;
+pub use repetition::Repetition;
 pub use settings::topic_creation;
 pub use status::{Report, report};
 pub use traces::root_cause;
@@ -49,6 +51,8 @@ pub struct Observed {
     /// The connector in a pool, or the reason why no worker answers. It has the pool that the status records, and
     /// without one each pool that exists.
     pub instances: BTreeMap<WorkerKind, Result<Option<Instance>, String>>,
+    /// From the [`Report`] of the previous reconciliation.
+    pub repetition: Option<Repetition>,
 }
 
 impl Observed {

@@ -1,8 +1,8 @@
 //! The status of a Connector.
 
 use super::{
-    Assignment, Instance, Observed, Outcome, Progress, Step, decide, health, is_paused, passwords, placement,
-    request_hash, restarts,
+    Assignment, Instance, Observed, Outcome, Progress, Repetition, Step, decide, health, is_paused,
+    passwords, placement, request_hash, restarts,
     traces::{redact, root_cause, shorten},
     validation::unknown_class,
 };
@@ -22,6 +22,7 @@ const TRACES_MAX: usize = 20;
 pub struct Report {
     pub status: ConnectorStatus,
     pub requeue_millis: u64,
+    pub repetition: Option<Repetition>,
 }
 
 /// `outcome` is the result of the [next step](super::next_step), if there was one.
@@ -31,6 +32,7 @@ pub fn report(observed: &Observed, outcome: Option<&Outcome>) -> Report {
     let previous = status.conditions.take();
     let mut warning = ConditionState::find(previous.as_ref(), WARNING)
         .filter(|warning| warning.reason != Reason::PasswordInConfig.as_str());
+    let mut repetition = None;
     let phase = match (decide(observed), outcome) {
         (Ok(step), Some(outcome)) => {
             if let (Step::Configure { settings, .. }, Outcome::Validation(validation)) = (&step, outcome) {
@@ -39,7 +41,8 @@ pub fn report(observed: &Observed, outcome: Option<&Outcome>) -> Report {
                     (!message.is_empty()).then(|| ConditionState::yes(Reason::UnknownSettings, message));
             }
             record(observed, &step, outcome, &mut status);
-            of_outcome(observed, &step, outcome)
+            let phase = of_outcome(observed, &step, outcome);
+            repetition.insert(Repetition::of(observed, step)).judge(&observed.now, phase)
         }
         (Ok(_), None) => Phase::Waiting(Reason::Paused, "The connector does not match the spec".to_owned()),
         (Err(phase), _) => phase,
@@ -62,7 +65,7 @@ pub fn report(observed: &Observed, outcome: Option<&Outcome>) -> Report {
     let health = health::check_instance(&observed.connector, &status, instance(observed)).report();
     status.conditions =
         Some(conditions.add_if_some(WARNING, warning).add_health(&[&health], None).into_vec());
-    Report { status, requeue_millis: phase.requeue_millis() }
+    Report { status, requeue_millis: phase.requeue_millis(), repetition }
 }
 
 /// Returns the previous status with the current states of the connector and its tasks.

@@ -28,6 +28,7 @@ pub fn new(spec: Value) -> Observed {
         secrets: pool.secrets,
         workers: pool.workers,
         instances: [(Java, Ok(None))].into(),
+        repetition: None,
     }
 }
 
@@ -67,7 +68,8 @@ fn run(observed: &mut Observed, seconds: u64) -> (Vec<u64>, Vec<Step>) {
             Step::Offsets(_) => Outcome::Offsets(vec![]),
             _ => Outcome::Done,
         });
-        observed.connector.status = Some(report(observed, outcome.as_ref()).status);
+        let report = report(observed, outcome.as_ref());
+        (observed.connector.status, observed.repetition) = (Some(report.status), report.repetition);
         observed.now.0 += Duration::from_secs(1);
         step.inspect(|step| carry_out(observed, step)).map(|step| (second, step))
     };
@@ -98,6 +100,35 @@ fn a_task_without_progress_is_not_ready_and_is_not_restarted() {
 
     assert_eq!(run(&mut observed, 60).1, []);
     check_ready(&observed, None, "Retrying", "Task 0 makes no progress: no answer for [hidden]");
+}
+
+#[test]
+fn a_step_without_effect_stalls_until_it_has_one() {
+    let accepted = Outcome::Validation(Validation::default());
+    for (outcome, waiting, stalled) in [
+        (accepted, "Starting", "NoEffect"),
+        (Outcome::Failure("409".into()), "RequestFailed", "RequestFailed"),
+    ] {
+        let mut observed = running(with_password());
+        instance(&mut observed).settings.clear();
+        let attempt = |observed: &mut Observed, seconds| {
+            observed.now.0 += Duration::from_secs(seconds);
+            let report = report(observed, Some(&outcome));
+            observed.repetition = report.repetition;
+            assert!(!json!(report.status).to_string().contains("hunter2"));
+
+            let applied = report.status.conditions.unwrap().into_iter().find(|one| one.type_ == "Applied");
+            applied.map(|one| format!("{} {}", one.status, one.reason)).unwrap()
+        };
+        assert_eq!(attempt(&mut observed, 0), format!("Unknown {waiting}"));
+        assert_eq!(attempt(&mut observed, 59), format!("Unknown {waiting}"));
+        assert_eq!(attempt(&mut observed, 1), format!("False {stalled}"));
+
+        run(&mut observed, 2);
+        check_ready(&observed, None, "Ready", "");
+        instance(&mut observed).settings.clear();
+        assert_eq!(attempt(&mut observed, 0), format!("Unknown {waiting}"), "the deadline begins again");
+    }
 }
 
 #[test]

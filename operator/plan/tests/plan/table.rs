@@ -195,6 +195,7 @@ fn the_connector_reads_its_topic_and_the_registry_as_the_workers_user() {
         secrets: pool.secrets,
         workers: vec![crate::native::worker(Native)],
         instances: [(Native, Ok(None))].into(),
+        repetition: None,
     };
     let Some(Step::Configure { settings, .. }) = connector::next_step(&observed) else {
         panic!("no settings")

@@ -112,6 +112,7 @@ fn first_connector(pool: &Observed) -> connector::Observed {
         secrets: pool.secrets.clone(),
         workers: pool.workers.clone(),
         instances: [(Native, Ok(None))].into(),
+        repetition: None,
     }
 }
 

@@ -74,7 +74,8 @@ pub(in crate::cluster) fn check_copy(
         Some(_) => {}
     }
 
-    let cause = "the data of spec.restoreFrom, spec.standby or spec.sites may have had other protection than the defaults give";
+    let cause = "the data of spec.restoreFrom, spec.standby or spec.sites may have had other protection than the \
+                 defaults give";
     undecided(cause, &choices, spec).map_or(Ok(()), Err)
 }
 
