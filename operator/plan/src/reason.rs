@@ -44,6 +44,7 @@ reasons! {
     ClusterAbsent,
     ClusterNotReady,
     Configuring,
+    CopyStopped,
     DiskFull,
     Done,
     FailedOver,

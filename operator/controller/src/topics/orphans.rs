@@ -251,8 +251,12 @@ fn find(
         let is_retained =
             seen.is_some_and(|deleted| if is_copy { deleted.is_copy_kept } else { deleted.is_kept });
         let is_kept = is_claimed || is_unseen || is_revoked || has_heir || is_retained || is_promoted;
-        let step = owner.orphan_step(is_kept, &latest, now);
+        let mut step = owner.orphan_step(is_kept, &latest, now);
 
+        // After a demotion the source decides, so a later promotion must not revive this deletion.
+        if let Some(deletion) = owner.deletion.as_mut().filter(|one| is_copy && !one.is_copy && !is_kept) {
+            (deletion.is_copy, step) = (true, OrphanStep::Schedule);
+        }
         if let (OrphanStep::Schedule, Some(deleted)) = (step, seen) {
             owner.config_keys.clone_from(&deleted.config_keys);
             owner.deletion = Some(Deletion {

@@ -151,7 +151,8 @@ fn keeping_up(trend: Option<&Trend>) -> (&'static str, Reason, String) {
             ("False", Reason::LimitExceeded, format!("Records wait longer than {seconds} s; {advice}"))
         }
         None => {
-            let message = "The group has no offsets yet, or its coordinator or a leader does not answer";
+            let message = "The group has no offsets in a topic that this namespace may read, or its coordinator or a \
+                           leader does not answer";
             ("Unknown", Reason::LagUnknown, message.to_owned())
         }
     }

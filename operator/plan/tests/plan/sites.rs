@@ -88,6 +88,23 @@ fn a_demoted_cluster_without_a_source_says_so() {
 }
 
 #[test]
+fn a_standby_that_waits_for_the_consent_to_a_cut_is_not_applied() {
+    for (is_deleted_in_source, expected) in [(false, "False CopyStopped"), (true, "True Done")] {
+        let mut fake = with_sites(Some("east"));
+        let report = serde_json::from_value(json!({
+            "role": "standby", "source": "west:9092", "source_cluster_id": "west",
+            "topics": [{"name": "orders", "state": "stopped", "is_deleted_in_source": is_deleted_in_source}],
+            "problems": [{"topic": "orders", "text": "orders-0 is stopped", "remedy": "Rejoin."}],
+        }));
+        let status =
+            standby::status(&fake.observed.cluster, Some(&report.unwrap()), None, fake.observed.now.clone());
+        fake.observed.cluster.status.as_mut().unwrap().standby = status;
+        fake.settle();
+        assert_eq!(applied(&fake), expected);
+    }
+}
+
+#[test]
 fn a_cluster_is_applied_only_with_its_workers() {
     let mut fake = FakeCluster::ready(THREE);
     fake.change_spec(json!({"connect": {"native": {}}}));

@@ -270,6 +270,14 @@ async fn a_copy_is_deleted_only_after_its_topic_here_and_in_the_source() {
     assert!(is_kept(standby, |f| set_role(f, "Promoted")).await);
 
     let mut f = Fixture::new().await;
+    f.delete("events");
+    for (role, seconds) in [("Primary", 10), ("Standby", 300), ("Promoted", 300)] {
+        set_role(&f, role);
+        f.run(seconds).await;
+    }
+    assert!(f.kafka().topics.contains_key("events"), "the other site has kept it");
+
+    let mut f = Fixture::new().await;
     set_role(&f, "Standby");
     f.kafka().deleted_in_source.insert("events".into());
     f.run(300).await;

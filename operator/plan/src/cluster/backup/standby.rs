@@ -9,6 +9,7 @@ pub use klamm_evidence::Standby as Report;
 use super::{bucket::mount_secret, round_up, switchover::State};
 use crate::{Conditions, Reason, Refusal, cluster::Names, connect::status::Phase};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use klamm_evidence::MirrorState;
 use klamm_metadata::config::keys;
 use klamm_operator_api::{Cluster, ClusterSpec, Standby, StandbyRole, StandbyStatus};
 use klamm_pattern::{Pattern, Profile};
@@ -123,6 +124,9 @@ pub fn status(
         report.problems.iter().take(PROBLEMS_MAX).map(|one| format!("{}. {}", one.text, one.remedy));
 
     let phase = match switchover.map(|state| &state.phase) {
+        None | Some(Phase::Done(_) | Phase::Waiting(..)) if let Some(refusal) = stopped_copy(report) => {
+            refusal.into()
+        }
         None | Some(Phase::Done(_)) if let Some(phase) = without_copy(report) => phase,
         Some(phase) => phase.clone(),
         None => Phase::Done(format!("The Cluster has the role {role:?}")),
@@ -144,6 +148,16 @@ pub fn status(
 /// A copy that keeps up causes no writes of the status.
 fn rpo_seconds(millis: u64) -> i64 {
     if millis <= 5000 { 5 } else { round_up(millis) }
+}
+
+/// A stopped partition waits for a person, for example for the consent to the cut of a rejoin. The copy of a deleted
+/// topic does not, because it goes with its Topic.
+fn stopped_copy(report: &Report) -> Option<Refusal> {
+    let mut topics = report.topics.iter().filter(|_| report.role == klamm_evidence::StandbyRole::Standby);
+    let stopped = topics.find(|topic| topic.state == MirrorState::Stopped && !topic.is_deleted_in_source)?;
+    let problem = report.problems.iter().find(|problem| problem.topic.as_ref() == Some(&stopped.name))?;
+
+    Some(Refusal::new(Reason::CopyStopped, format!("{}. {}", problem.text, problem.remedy)))
 }
 
 /// Returns the phase of a standby that has never followed its source. The loss of one that it has followed is a matter
