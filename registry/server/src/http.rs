@@ -6,7 +6,9 @@ use klamm_client::RegistryReply;
 use klamm_http::{
     StatusCode,
     guard::check_api,
-    header::{AUTHORIZATION, CONTENT_TYPE, HeaderValue, WWW_AUTHENTICATE, X_CONTENT_TYPE_OPTIONS},
+    header::{
+        AUTHORIZATION, CONNECTION, CONTENT_TYPE, HeaderValue, WWW_AUTHENTICATE, X_CONTENT_TYPE_OPTIONS,
+    },
     server::{Handler, Mode, Place, Request, Response, Server, UploadError},
 };
 use klamm_net::{Duplex, ListenerContext, Peer, tls::ClientNames};
@@ -50,7 +52,9 @@ impl Registry {
 
     fn admit(self, frontend: Arc<Frontend>, connection: Connection, place: Place) -> BoxFuture<'static, ()> {
         let peer = connection.peer;
+        let open = self.state.drain.note_connection(self.now());
         Box::pin(async move {
+            let _open = open;
             if let Err(reason) = self.serve_connection(frontend, connection, place).await {
                 tracing::debug!(%peer, reason, "a connection to the registry has ended");
             }
@@ -92,7 +96,13 @@ impl HttpConnection {
     fn into_handler(self: Arc<Self>) -> Handler {
         Arc::new(move |request| {
             let connection = Arc::clone(&self);
-            Box::pin(async move { respond(connection.answer(request).await) })
+            Box::pin(async move {
+                let mut response = respond(connection.answer(request).await);
+                if connection.registry.state.drain.has_begun() {
+                    response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
+                }
+                response
+            })
         })
     }
 

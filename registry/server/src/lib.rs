@@ -5,6 +5,7 @@
 
 mod contract;
 mod cuts;
+mod drain;
 mod host;
 mod http;
 mod login;
@@ -50,6 +51,7 @@ pub struct State {
     /// Limits the threads that parse and compare schemas.
     workers: Arc<Semaphore>,
     peers: peers::Pool,
+    drain: drain::Drain,
     /// The last state that was read for the records of a cut.
     cut: Mutex<Option<(TopicId, Arc<Store>)>>,
 }
@@ -78,6 +80,7 @@ impl State {
             round_done: Mutex::default(),
             writing: Mutex::default(),
             peers: peers::Pool::default(),
+            drain: drain::Drain::default(),
             cut: Mutex::default(),
         }
     }

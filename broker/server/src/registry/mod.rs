@@ -10,6 +10,7 @@ use klamm_auth::tls::Members;
 use klamm_net::ShutdownSignal;
 use klamm_registry_server::{Frontend, Registry, State};
 use klamm_settings::keys;
+use klamm_types::Mono;
 use klamm_world::Listener;
 use std::sync::Arc;
 
@@ -52,4 +53,14 @@ pub fn start(
     tracing::info!(address = address.map(tracing::field::display), %secured_like, "the schema registry serves");
     world.spawn.spawn("registry log", Box::pin(registry.clone().follow(shutdown.clone())));
     world.spawn.spawn("registry", Box::pin(registry.listen(socket, frontend)));
+}
+
+/// Keeps a broker that has handed over its partitions, until the operator's Service no longer leads to its registry.
+pub async fn drain(broker: &Broker, shutdown_began: Mono) {
+    let has_operator = broker.node.settings.read(keys::KLAMM_CONTROL_LISTENER).is_some();
+    if let Some(state) = broker.registry.as_ref().filter(|_| has_operator) {
+        tracing::info!("the broker stays until the schema registry gets no new connections");
+        broker.linger.begin();
+        state.drain(shutdown_began).await;
+    }
 }

@@ -7,6 +7,7 @@ use crate::{
     state::Broker,
     status::process_status::{ProcessStatus, Stage},
 };
+use futures::future::join;
 use klamm_metadata::decide::RestartTicket;
 use klamm_monitor::report::unless_disk_hangs;
 use klamm_net::ShutdownSignal;
@@ -144,7 +145,7 @@ async fn hand_over(broker: &Broker, registration: &mut RegistrationHandle) {
     }
 
     if others_are_active(&broker.metadata.image(), broker.node.id) {
-        broker.linger.wait(&broker.node.world, now).await;
+        join(broker.linger.wait(&broker.node.world, now), crate::registry::drain(broker, now)).await;
     }
 }
 
@@ -159,7 +160,8 @@ fn count_in_sync(broker: &Broker) -> usize {
 async fn wait_for_connections(broker: &Broker) {
     let deadline = broker.node.now().plus(CLOSE_MAX);
     let open = || broker.listeners.iter().map(|one| one.counters.open.load(Ordering::Relaxed)).sum::<u64>();
-    while open() > 0 && broker.node.now() < deadline {
+    let has_http = || broker.registry.as_ref().is_some_and(|registry| registry.has_connections());
+    while (open() > 0 || has_http()) && broker.node.now() < deadline {
         broker.node.world.sleep(CLOSE_CHECK).await;
     }
 }

@@ -28,12 +28,16 @@ impl Linger {
         self.has_begun.load(Ordering::Relaxed)
     }
 
+    pub(crate) fn begin(&self) {
+        self.has_begun.store(true, Ordering::Relaxed);
+    }
+
     /// Call this after other brokers have taken over all partitions.
     pub(crate) async fn wait(&self, world: &World, shutdown_began: Mono) {
         let is_needed = shutdown_began.0 < self.needed_until.load(Ordering::Relaxed);
         if is_needed && !mutants::StopBeforeMetadataRefresh.active() {
             tracing::info!("the broker stays for {STALE_METADATA_MAX:?}, to forward records with acks=0");
-            self.has_begun.store(true, Ordering::Relaxed);
+            self.begin();
             world.sleep(STALE_METADATA_MAX).await;
         }
     }
