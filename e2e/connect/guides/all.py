@@ -17,6 +17,7 @@ GUIDES = {
         (cluster.command_line, guides("command-line")),
         (cluster.console, guides("console")),
         (cluster.schemas, guides("schemas")),
+        (cluster.http_produce, guides("http-produce")),
         (cluster.groups, guides("groups")),
         (cluster.share_groups, guides("share-groups")),
         (cluster.transactions, guides("transactions")),

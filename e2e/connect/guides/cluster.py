@@ -145,6 +145,12 @@ def schemas(reader):
     assert "old-value" in reader.run("klamm schemas list")
 
 
+def http_produce(reader):
+    page = reader.open("docs/guides/http-produce.md")
+    assert "http://localhost:8081/topics/TOPIC" in reader.run(UP)
+    page.follow()
+
+
 def groups(reader):
     page = reader.open("docs/guides/groups.md")
     reader.run(UP, "echo first | klamm produce hello")

@@ -11,6 +11,10 @@ pub struct Registry {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     pub listener: Option<String>,
+    /// Also accept records over HTTP on this port, with the credentials, ACLs and quotas of that listener. Default:
+    /// false, but true in `klamm up`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub produce: Option<bool>,
 }
 
 /// Address of the schema registry.

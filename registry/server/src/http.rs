@@ -1,6 +1,11 @@
 //! The HTTP listener. It has the certificate and the logins of one of the broker's Kafka listeners.
 
-use crate::{Registry, login::ConnectionLogin, refuse};
+use crate::{
+    Registry,
+    login::ConnectionLogin,
+    produce::{self, Caller, Exchange, Head, ProduceAccess},
+    refuse,
+};
 use klamm_auth::{session::ListenerAuthentication, tls::Members};
 use klamm_client::RegistryReply;
 use klamm_http::{
@@ -30,6 +35,8 @@ pub struct Frontend {
     /// Set if only these may use that listener.
     pub members: Option<Members>,
     pub allowed_hosts: Option<Str>,
+    /// `None` without `klamm.http.produce.enable`.
+    pub produce: Option<ProduceAccess>,
 }
 
 struct HttpConnection {
@@ -97,13 +104,28 @@ impl HttpConnection {
         Arc::new(move |request| {
             let connection = Arc::clone(&self);
             Box::pin(async move {
-                let mut response = respond(connection.answer(request).await);
+                let mut response = if produce::is_route(request.uri().path()) {
+                    Box::pin(connection.produce(request)).await
+                } else {
+                    respond(connection.answer(request).await, JSON)
+                };
                 if connection.registry.state.drain.has_begun() {
                     response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
                 }
                 response
             })
         })
+    }
+
+    async fn produce(&self, request: Request) -> Response {
+        let (head, body) = request.into_parts();
+        let header = head.headers.get(AUTHORIZATION).map(HeaderValue::as_bytes);
+        let client = self.login.client(&self.registry, &self.frontend.authentication, header).await;
+        let caller = client.map(|client| Caller { peer: Arc::clone(&self.login.peer), client });
+
+        let (path, query) = (head.uri.path(), head.uri.query().unwrap_or_default());
+        let head = Head { method: &head.method, path, query, headers: &head.headers };
+        Exchange { registry: &self.registry, frontend: &self.frontend, head, caller }.answer(body).await
     }
 
     async fn answer(&self, request: Request) -> RegistryReply {
@@ -133,11 +155,11 @@ impl HttpConnection {
     }
 }
 
-fn respond(reply: RegistryReply) -> Response {
+pub(crate) fn respond(reply: RegistryReply, content_type: &'static str) -> Response {
     let mut response = Response::new(reply.body.into());
     *response.status_mut() = StatusCode::from_u16(reply.status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
     let headers = response.headers_mut();
-    headers.insert(CONTENT_TYPE, HeaderValue::from_static(JSON));
+    headers.insert(CONTENT_TYPE, HeaderValue::from_static(content_type));
     headers.insert(X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
     if reply.status == Code::Unauthenticated.status() {
         headers

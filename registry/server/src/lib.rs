@@ -11,6 +11,7 @@ mod http;
 mod login;
 pub mod mutants;
 mod peers;
+pub mod produce;
 mod replica;
 mod requests;
 mod writer;

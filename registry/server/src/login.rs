@@ -9,13 +9,13 @@ use klamm_net::Peer;
 use klamm_security::Secret;
 use klamm_types::Mono;
 use parking_lot::Mutex;
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
 /// The time for which a connection's credentials are not checked again. The check of a password takes milliseconds.
 const TRUST_MAX: Duration = Duration::from_secs(30);
 
 pub(crate) struct ConnectionLogin {
-    peer: Peer,
+    pub peer: Arc<Peer>,
     /// The client by its certificate, or the anonymous one. It counts only on a listener without SASL.
     of_connection: Client,
     last: Mutex<Option<Accepted>>,
@@ -29,7 +29,7 @@ struct Accepted {
 
 impl ConnectionLogin {
     pub fn new(peer: Peer, of_connection: Client) -> Self {
-        Self { peer, of_connection, last: Mutex::default() }
+        Self { peer: Arc::new(peer), of_connection, last: Mutex::default() }
     }
 
     /// Each request must have the header `Authorization`: a proxy may send those of many clients on one connection.

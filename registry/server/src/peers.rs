@@ -5,6 +5,8 @@
 //! | `END` | the topic's id | | the committed end in 8 bytes |
 //! | `READ` | the topic's id | the next offset and the last epoch in 12 bytes | the start in 8 bytes, and batches |
 //! | `WRITE` | the topic's id | a command in JSON | the response for the client |
+//!
+//! The broker itself answers the method `PRODUCE`, which carries records that have arrived over HTTP.
 
 use crate::{Leader, LogChunk, Position, Registry};
 use klamm_auth::session::Client;

@@ -158,7 +158,7 @@ fn is_own_request_to_kafka(call: &Call, seen: &Leadership) -> bool {
 
 /// Waits until this broker has applied all metadata that the active controller has committed by now. A client that has created a topic
 /// must find it when it sends its next request to the same broker.
-async fn wait_for_metadata(call: &Call) {
+pub(super) async fn wait_for_metadata(call: &Call) {
     let seen = call.broker.controller.leadership();
     if seen.active {
         return; // this broker has decided the request, and applied the result

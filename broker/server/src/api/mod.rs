@@ -28,6 +28,7 @@ mod topics;
 mod transactions;
 
 pub use call::Scope;
+pub use records::http::HttpProducer;
 pub use service::{ClientService, RefusalService};
 pub use topics::auto_create::TopicRequests;
 

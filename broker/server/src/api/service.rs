@@ -144,7 +144,7 @@ impl ClientService {
 }
 
 /// Starts a request, and counts it for the client's quotas.
-fn start_throttled(call: Call, frame: &RequestFrame, reservation: Reservation) -> PendingAnswer {
+pub(super) fn start_throttled(call: Call, frame: &RequestFrame, reservation: Reservation) -> PendingAnswer {
     let Some(throttling) = Throttling::of(&call, call.frame_bytes) else {
         return dispatch(call, frame, reservation);
     };

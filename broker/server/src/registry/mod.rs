@@ -1,5 +1,6 @@
 //! Runs the schema registry of `registry/server` in this broker, if `klamm.registry.listener` is set.
 
+mod anonymous;
 mod host;
 
 use crate::{
@@ -8,7 +9,10 @@ use crate::{
 };
 use klamm_auth::tls::Members;
 use klamm_net::ShutdownSignal;
-use klamm_registry_server::{Frontend, Registry, State};
+use klamm_registry_server::{
+    Frontend, Registry, State,
+    produce::{ProduceAccess, ProduceHost},
+};
 use klamm_settings::keys;
 use klamm_types::Mono;
 use klamm_world::Listener;
@@ -30,10 +34,16 @@ pub fn start(
     socket: Option<Box<dyn Listener>>,
     listeners: &[BoundListener],
     members: Option<&Members>,
+    producer: Arc<dyn ProduceHost>,
     shutdown: &ShutdownSignal,
 ) {
-    let Some((registry, socket)) = of(broker).zip(socket) else { return };
     let Node { world, settings, .. } = &broker.node;
+    let produces = settings.read(keys::KLAMM_HTTP_PRODUCE_ENABLE);
+    if produces && socket.is_none() && settings.is_broker() {
+        tracing::warn!("klamm.http.produce.enable opens no port without klamm.registry.listener");
+    }
+
+    let Some((registry, socket)) = of(broker).zip(socket) else { return };
     let names: Vec<&str> = listeners.iter().map(|one| one.context.name.as_str()).collect();
     let named = settings.read(keys::KLAMM_REGISTRY_SECURITY_LISTENER).filter(|name| !name.trim().is_empty());
     let listener = listeners.iter().find(|one| match &named {
@@ -41,7 +51,16 @@ pub fn start(
         None => !is_internal(settings, &names, &one.context.name),
     });
     let listener = listener.expect("the settings have a listener for clients, and the one that they name");
+    let (address, secured_like) = (socket.local_address().ok(), &listener.context.name);
+    let produce = produces.then(|| {
+        let mut for_clients =
+            listeners.iter().filter(|one| !is_internal(settings, &names, &one.context.name));
+        let is_ambiguous = named.is_none() && for_clients.any(|one| anonymous::has_login(settings, one));
+        let anonymous_refusal = anonymous::refusal(secured_like, listener.address, address, is_ambiguous);
+        ProduceAccess { host: producer, anonymous_refusal }
+    });
     let frontend = Frontend {
+        produce,
         context: Arc::clone(&listener.context),
         authentication: listener.authentication.clone(),
         members: members.filter(|_| listener.for_members).cloned(),
@@ -49,7 +68,6 @@ pub fn start(
             .read(keys::KLAMM_REGISTRY_ALLOWED_HOSTS)
             .filter(|list| !list.trim().is_empty()),
     };
-    let (address, secured_like) = (socket.local_address().ok(), &listener.context.name);
     tracing::info!(address = address.map(tracing::field::display), %secured_like, "the schema registry serves");
     world.spawn.spawn("registry log", Box::pin(registry.clone().follow(shutdown.clone())));
     world.spawn.spawn("registry", Box::pin(registry.listen(socket, frontend)));

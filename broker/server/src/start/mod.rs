@@ -12,7 +12,7 @@ mod replication_tests;
 pub mod running;
 
 use crate::{
-    api::{ClientService, QUORUM, RefusalService, SERVED, Scope, TopicRequests},
+    api::{ClientService, HttpProducer, QUORUM, RefusalService, SERVED, Scope, TopicRequests},
     background::{self, certificates, compaction, peer_clocks},
     listeners::{self, BoundListener, dynamic as dynamic_listeners},
     membership::registration::{self, NodeRegistrations},
@@ -204,7 +204,8 @@ pub async fn start_with_stores(
     crate::undelete::start(&broker, &shutdown);
     crate::standby::start(&broker, &shutdown);
     certificates::start(&broker, &shutdown).await;
-    crate::registry::start(&broker, registry_socket, &for_clients, members.as_ref(), &shutdown);
+    let producer = Arc::new(HttpProducer::new(Arc::clone(&broker)));
+    crate::registry::start(&broker, registry_socket, &for_clients, members.as_ref(), producer, &shutdown);
     serve_listeners(&broker, for_clients, members);
     crate::demotion::start(&broker, &shutdown);
     klamm_monitor::checks::start_probes(&monitored, status.clone(), &shutdown);

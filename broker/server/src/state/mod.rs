@@ -29,6 +29,7 @@ pub(crate) use broker::listener_certificates;
 pub use broker::{Broker, RequiredRole};
 pub(crate) use check_memory::CheckMemory;
 pub use cluster_clock::ClusterClock;
+pub(crate) use links::Links;
 pub use node::Node;
 pub use own_topics::OwnTopics;
 pub(crate) use peer::Peer;

@@ -8,7 +8,7 @@ use super::{
     record::Record,
     registry::Registry,
     sample, schemas,
-    settings::{Access, broker_settings},
+    settings::{Access, broker_settings, produces_over_http},
     topics, unfinished,
     wanted::Wanted,
 };
@@ -149,9 +149,13 @@ impl Deployment {
             _ => None,
         };
         let is_standby = source.is_some();
+        let produces = !is_standby && produces_over_http(&self.wanted.cluster);
+        let produce_url =
+            endpoints.registry_url.as_ref().filter(|_| produces).map(|url| format!("{url}/topics/TOPIC"));
         let services = [
             ("console", console),
             ("schema registry", registry.map(Registry::urls)),
+            ("HTTP produce API", produce_url),
             ("Connect worker", workers.connectors),
             ("worker for tables", workers.tables),
             ("worker's token", needed_token.map(|file| file.display().to_string())),

@@ -90,6 +90,10 @@ pub fn lockout_warning(cluster: &ValidatedCluster) -> Option<&'static str> {
     )
 }
 
+pub fn produces_over_http(cluster: &ValidatedCluster) -> bool {
+    cluster.accepted.spec.registry.as_ref().and_then(|registry| registry.produce).unwrap_or(true)
+}
+
 /// Returns the settings of broker `id`, which has its files in `home` and accepts clients as `access` says.
 pub fn broker_settings(
     cluster: &ValidatedCluster,
@@ -151,6 +155,9 @@ pub fn broker_settings(
         // A controller serves no registry. The setting tells it to protect the registry's topic.
         let listen = if node.has(Role::Broker) { listen } else { Ipv4Addr::LOCALHOST.into() };
         set("klamm.registry.listener", registry.address(listen, id));
+        if node.has(Role::Broker) && produces_over_http(cluster) {
+            set("klamm.http.produce.enable", "true".to_owned());
+        }
 
         // Other machines may use names that are not known here. Compose's cluster is not meant for them.
         let hosts = access.addresses.hosts();

@@ -238,6 +238,8 @@ pub const KLAMM_HEALTH_INTERVAL_MS: Key<Duration> =
     Key::new("klamm.health.interval.ms", Some("5000"));
 pub const KLAMM_HTTP_LISTENER: Key<Option<Str>> =
     Key::new("klamm.http.listener", None);
+pub const KLAMM_HTTP_PRODUCE_ENABLE: Key<bool> =
+    Key::new("klamm.http.produce.enable", Some("false"));
 pub const KLAMM_JOURNAL_MAX_BYTES_PER_SECOND: Key<u64> =
     Key::new("klamm.journal.max.bytes.per.second", Some("50331648"));
 pub const KLAMM_LEADER_DEMOTION_ENABLE: Key<bool> =
@@ -784,6 +786,7 @@ pub(crate) fn read_all(settings: &crate::Settings) {
     let _ = settings.read(KLAMM_FLUSH_PERIODIC);
     let _ = settings.read(KLAMM_HEALTH_INTERVAL_MS);
     let _ = settings.read(KLAMM_HTTP_LISTENER);
+    let _ = settings.read(KLAMM_HTTP_PRODUCE_ENABLE);
     let _ = settings.read(KLAMM_JOURNAL_MAX_BYTES_PER_SECOND);
     let _ = settings.read(KLAMM_LEADER_DEMOTION_ENABLE);
     let _ = settings.read(KLAMM_LOG_LAZY_OPEN_THRESHOLD);

@@ -11,6 +11,11 @@ pub(super) const PORT: i32 = 8081;
 
 const ADDRESS: &str = "klamm.registry.listener";
 const SECURITY: &str = "klamm.registry.security.listener";
+const PRODUCE: &str = "klamm.http.produce.enable";
+
+pub(super) fn produces(spec: &ClusterSpec) -> bool {
+    spec.registry.as_ref().is_some_and(|registry| registry.produce == Some(true))
+}
 
 /// The listener whose security the registry uses.
 pub(crate) fn listener<'a>(
@@ -50,7 +55,7 @@ pub(super) fn add_settings(
     spec: &ClusterSpec,
     listeners: &[ValidatedListener],
 ) -> Result<(), Refusal> {
-    if let Some(key) = [ADDRESS, SECURITY].into_iter().find(|key| config.contains_key(*key)) {
+    if let Some(key) = [ADDRESS, SECURITY, PRODUCE].into_iter().find(|key| config.contains_key(*key)) {
         let message = format!("spec.config: the operator sets {key}; use spec.registry instead");
         return Err(Refusal::new(Reason::InvalidConfig, message));
     }
@@ -71,7 +76,25 @@ pub(super) fn add_settings(
     }
     config.insert(ADDRESS.to_owned(), format!("0.0.0.0:{PORT}"));
     config.insert(SECURITY.to_owned(), listener.name.to_uppercase());
+    if produces(spec) {
+        check_writers(spec, listener)?;
+        config.insert(PRODUCE.to_owned(), "true".to_owned());
+    }
     Ok(())
+}
+
+/// Whoever reaches the port can then write like a client of the listener.
+fn check_writers(spec: &ClusterSpec, listener: &ValidatedListener) -> Result<(), Refusal> {
+    let own = spec.network_policy.as_ref().and_then(|policy| policy.registry_peers.as_ref());
+    let Some((own, of_listener)) = own.zip(listener.peers.as_ref()) else { return Ok(()) };
+    let Some(index) = own.iter().position(|peer| !of_listener.contains(peer)) else { return Ok(()) };
+
+    let message = format!(
+        "spec.registry.produce: networkPolicy.registryPeers[{index}] could produce, but is no peer of the listener {}; \
+         add it to the listener's networkPolicyPeers, or remove it",
+        listener.name
+    );
+    Err(Refusal::new(Reason::InvalidSpec, message))
 }
 
 /// A node that is only a controller serves no registry. The setting tells it to protect the registry's topic.

@@ -53,6 +53,29 @@ fn each_port_admits_only_its_peers() {
 }
 
 #[test]
+fn only_the_peers_of_its_listener_produce_through_the_registry() {
+    let own = json!({"name": "own", "port": 9092, "networkPolicyPeers": [app("shop")]});
+    let policy = json!({"registryPeers": [app("ci"), app("shop")]});
+    let mut fake = cluster(json!({"listeners": [own], "registry": {}, "networkPolicy": policy}));
+    let stalled = change(&mut fake, json!({"registry": {"produce": true}}));
+    assert!(stalled.contains("registryPeers[0] could produce"), "{stalled}");
+
+    // The port closes before the first broker produces, and opens after the last one has stopped to.
+    let edit = json!({"registry": {"produce": true}, "networkPolicy": null, "rollout": {"pause": true}});
+    change(&mut fake, edit);
+    assert_eq!(sources(&mut fake, 8081), [app("shop")]);
+    assert_eq!(change(&mut fake, json!({"rollout": null})), "No error");
+
+    change(
+        &mut fake,
+        json!({"registry": {"produce": false}, "networkPolicy": policy, "rollout": {"pause": true}}),
+    );
+    assert_eq!(sources(&mut fake, 8081), [app("shop")]);
+    change(&mut fake, json!({"rollout": null}));
+    assert_eq!(sources(&mut fake, 8081), [app("ci")]);
+}
+
+#[test]
 fn a_removed_port_keeps_its_peers_until_the_restart() {
     let listener = |port: i32| json!([{"name": "own", "port": port, "networkPolicyPeers": [app("shop")]}]);
     let mut fake = cluster(json!({"listeners": listener(9092), "rollout": {"pause": true}}));

@@ -6,6 +6,7 @@ use crate::{
 };
 use klamm_operator_api::RegistryStatus;
 use klamm_plan::cluster::{Defaults, ValidatedCluster};
+use klamm_types::BrokerId;
 use serde_json::{Value, from_value, json};
 
 fn listeners() -> Value {
@@ -75,6 +76,21 @@ fn the_status_follows_the_field_through_restarts() {
 }
 
 #[test]
+fn only_produce_true_changes_the_brokers() {
+    let mut fake = FakeCluster::new(QUICKSTART);
+    fake.change_spec(json!({"registry": {}}));
+    fake.settle();
+    let pods = fake.pod_uids();
+
+    for (produce, expected) in [(false, None), (true, Some("true"))] {
+        fake.change_spec(json!({"registry": {"produce": produce}}));
+        fake.settle();
+        assert_eq!(fake.settings(BrokerId(0)).get("klamm.http.produce.enable").map(String::as_str), expected);
+        assert_eq!(fake.pod_uids() != pods, produce);
+    }
+}
+
+#[test]
 fn fields_that_cannot_work_are_refused() {
     for (spec, expected) in [
         (
@@ -83,6 +99,7 @@ fn fields_that_cannot_work_are_refused() {
         ),
         (json!({"registry": {}, "listeners": [{"name": "registry", "port": 9092}]}), "the listener registry"),
         (json!({"config": {"klamm.registry.listener": "0.0.0.0:1"}}), "use spec.registry instead"),
+        (json!({"config": {"klamm.http.produce.enable": "true"}}), "use spec.registry instead"),
     ] {
         let message = validate(spec).unwrap_err();
         assert!(message.contains(expected), "{message}");

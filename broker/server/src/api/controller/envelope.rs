@@ -100,8 +100,8 @@ pub fn unframed(frame: &[Chunk]) -> Bytes {
         Chunk::Bytes(bytes) => Some(bytes.as_ref()),
         Chunk::File(_) => None,
     });
-    let whole: Vec<u8> = bytes.flatten().copied().collect();
-    Bytes::from(whole).slice(SIZE..)
+    let pieces: Vec<&[u8]> = bytes.collect();
+    Bytes::from(pieces.concat()).slice(SIZE..)
 }
 
 /// Encodes a client's principal as Kafka's default principal builder does: the version, then the principal.

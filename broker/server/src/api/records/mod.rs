@@ -10,6 +10,7 @@ mod fetch_racks;
 mod fetch_read;
 mod fetch_records;
 mod fetch_topics;
+pub mod http;
 pub mod list_offsets;
 pub mod offset_for_leader_epoch;
 pub mod produce;

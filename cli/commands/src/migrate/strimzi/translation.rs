@@ -102,9 +102,10 @@ fn translate_all(mut input: Vec<Resource>, adopts: bool) -> Vec<Value> {
             ("KafkaRebalance", _) => {
                 one.skip(Weight::Note, "the operator moves partitions itself, as spec.balance says")
             }
-            ("KafkaBridge", _) => {
-                one.skip(Weight::Lost, "Klamm has no HTTP bridge; this one can stay as a client")
-            }
+            ("KafkaBridge", _) => one.skip(
+                Weight::Lost,
+                "this bridge can stay as a client; its producers can use spec.registry.produce",
+            ),
             ("KafkaMirrorMaker", _) => {
                 one.skip(Weight::Lost, "use Connectors with the classes of MirrorMaker 2")
             }

@@ -70,6 +70,12 @@ pub(super) const NETWORK: &[ConfigDef] = &[
         Normal(normal_address, "host:port, such as 0.0.0.0:9644"),
         "Address of the HTTP endpoints /livez, /readyz, /bucketz, /metrics and /version, as host:port. If not set, they are off.",
     ),
+    flag(
+        "klamm.http.produce.enable",
+        "false",
+        "Accepts records over HTTP on klamm.registry.listener, with the produce routes of Confluent's REST Proxy and \
+         Strimzi's bridge. Callers have the credentials, ACLs and quotas of klamm.registry.security.listener.",
+    ),
     long(
         "klamm.memory.budget.bytes",
         "0",

@@ -82,8 +82,11 @@ pub(in crate::cluster) fn restricted_ports(
     let mut ports = BTreeMap::new();
     let mut securities = BTreeMap::new();
     for (port, listener, peers) in current {
-        let security =
-            crate::hash(&json!([listener.tls, listener.authentication, spec.authorization]).to_string());
+        let mut text = json!([listener.tls, listener.authentication, spec.authorization]).to_string();
+        if port == registry::PORT && registry::produces(spec) {
+            text.push_str("produce");
+        }
+        let security = crate::hash(&text);
         if let Some(peers) = peers {
             ports.insert(
                 port,
@@ -97,6 +100,14 @@ pub(in crate::cluster) fn restricted_ports(
         if former.security.is_none() || former.security.as_ref() != securities.get(&former.port) {
             ports.insert(former.port, RestrictedPort { security: None, ..former.clone() });
         }
+    }
+
+    // Former peers of the registry may only have been trusted with schemas.
+    let writers = registry::listener(spec, listeners).filter(|_| registry::produces(spec));
+    if let Some((port, writers)) =
+        ports.get_mut(&registry::PORT).zip(writers.and_then(|one| one.peers.as_ref()))
+    {
+        port.peers.retain(|peer| writers.contains(peer));
     }
 
     ports.into_values().collect()
