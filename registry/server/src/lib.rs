@@ -51,6 +51,8 @@ pub struct State {
     writing: Mutex<()>,
     /// Limits the threads that parse and compare schemas.
     workers: Arc<Semaphore>,
+    /// Limits the large bodies with records that are parsed at a time.
+    parsed_bytes: Arc<Semaphore>,
     peers: peers::Pool,
     drain: drain::Drain,
     /// The last state that was read for the records of a cut.
@@ -73,6 +75,7 @@ impl State {
     pub fn new(world: World, metrics: Metrics) -> Self {
         Self {
             workers: Arc::new(Semaphore::new((world.spawn.cores() / 2).max(2))),
+            parsed_bytes: Arc::new(Semaphore::new(produce::BODY_BYTES_MAX)),
             world,
             metrics,
             snapshot: RwLock::default(),

@@ -28,7 +28,7 @@ use klamm_settings::keys;
 use klamm_types::Bytes;
 use std::{sync::Arc, time::Duration};
 
-const BODY_BYTES_MAX: usize = 4 << 20;
+pub(crate) const BODY_BYTES_MAX: usize = 4 << 20;
 
 /// A larger body is parsed on another thread.
 const INLINE_BYTES_MAX: usize = 64 << 10;
@@ -212,13 +212,13 @@ impl Exchange<'_> {
         }
     }
 
-    /// Parsed JSON is many times as large as its text, so only a few large bodies are parsed at a time.
+    /// Parsed JSON can be 45 times as large as its text, so the bodies that are parsed at a time share one limit.
     async fn parse(&self, body: Bytes, context: Context) -> Result<Batches, Refusal> {
         if body.len() <= INLINE_BYTES_MAX {
             return Batches::parse(&body, &context);
         }
 
-        let place = Arc::clone(&self.registry.state.workers).acquire_owned().await;
+        let place = Arc::clone(&self.registry.state.parsed_bytes).acquire_many_owned(body.len() as u32).await;
         let work = move || {
             let _place = place; // the work goes on if the client leaves
             Batches::parse(&body, &context)
