@@ -2,6 +2,7 @@
 
 use crate::registry::{self, RegistryConverter};
 use crate::{
+    Expectation,
     json::{self, JsonConverter},
     plain::{self, Plain},
 };
@@ -26,6 +27,15 @@ impl Class {
             Build::Plain(kind) if kind() == Kind::String => plain::java_only(settings),
             Build::Registry(_) => registry::settings::java_only(settings),
             _ => Vec::new(),
+        }
+    }
+
+    pub(crate) fn expectation(&self, settings: &Settings) -> Expectation {
+        match self.build {
+            Build::Registry(_) => Expectation::SchemaId,
+            Build::Json if json::needs_envelopes(settings) => Expectation::Envelope,
+            Build::Json => Expectation::Json,
+            Build::Plain(_) | Build::Guessing => Expectation::Unknown,
         }
     }
 }

@@ -6,6 +6,7 @@ mod classes;
 mod fit;
 pub mod json;
 mod json_schema;
+mod mismatch;
 mod names;
 mod options;
 mod plain;
@@ -14,6 +15,7 @@ mod registry;
 
 pub use check::{check_connector, check_converters, missing_classes};
 pub use classes::{CONVERTERS, Class, HEADER_CONVERTERS, HeaderConverter, converter, find};
+pub use mismatch::{Expectation, Mismatch, names_converter};
 pub use registry::{Registered, settings::SUBJECT_PREFIX};
 
 use klamm_connect_core::{DataError, Field, Logical, Schema, SchemaRef};

@@ -6,7 +6,7 @@ mod reference;
 pub use klamm_connect_api::panics::is_caught as catches_panic;
 
 use clap::Parser;
-use klamm_worker::{Checked, Loggers, Refusal};
+use klamm_worker::{CheckOptions, Checked, Loggers, Refusal};
 use klamm_world::real::platform::{self, Shutdown};
 use std::{io, path::PathBuf, process::ExitCode};
 use tokio_util::sync::CancellationToken;
@@ -33,6 +33,9 @@ struct Arguments {
     /// For `klamm connect`: a CDC connector that last ran on Java needs Java
     #[arg(long, hide = true)]
     keep_java: bool,
+    /// For `klamm connect`: the check only precedes a start, so it reads no topics
+    #[arg(long, hide = true)]
+    before_start: bool,
     /// List the classes of connectors
     #[arg(long, conflicts_with = "worker")]
     classes: bool,
@@ -75,7 +78,11 @@ async fn run(arguments: Arguments) -> Result<ExitCode, String> {
         return Ok(ExitCode::SUCCESS);
     };
     let (loggers, mut report) = (Loggers::install(arguments.log_json), Vec::new());
-    let checked = Checked::of(worker, &arguments.connectors, plugins, arguments.keep_java, &mut report).await;
+    let options = CheckOptions {
+        keeps_java: arguments.keep_java,
+        reads_topics: arguments.check && !arguments.before_start,
+    };
+    let checked = Checked::of(worker, &arguments.connectors, plugins, options, &mut report).await;
     report.iter().for_each(|line| eprintln!("{line}"));
     match checked {
         Err(Refusal::Invalid) => Ok(ExitCode::from(2)),

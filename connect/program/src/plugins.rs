@@ -12,6 +12,7 @@ pub fn all() -> Plugins {
         klamm_connector_mirror::plugins(),
         klamm_connector_bucket::plugins(),
         klamm_connector_elasticsearch::plugins(),
+        klamm_connector_http::plugins(),
         klamm_connector_bigquery::plugins(),
         klamm_connect_tables::plugins(),
     ];

@@ -4,7 +4,7 @@
 //! marker comes out unchanged. So a renamed field keeps its value, and a masked or dropped one loses it, although the
 //! record itself may have had null there, or no such field. No SMT needs to know the header.
 
-use crate::{Step, StepContext};
+use crate::{Step, StepContext, filter};
 use klamm_connect_core::{
     Record, Value,
     carried::{Carried, KEY, UNKNOWN_TYPE, VALUE, VALUES_HEADER},
@@ -58,8 +58,12 @@ impl Probe {
                 self.find(&self.record.key.value, &mut vec![KEY], &mut moved);
                 self.find(&self.record.value.value, &mut vec![VALUE], &mut moved);
             }
-            // These cannot convert a marker. They hide nothing, and leave each field in its place.
-            Err(_) if class.contains(".Cast$") || class.contains(".TimestampConverter$") => {
+            // These cannot read a marker. They hide nothing, and leave each field in its place.
+            Err(_)
+                if class.contains(".Cast$")
+                    || class.contains(".TimestampConverter$")
+                    || class == filter::CLASS =>
+            {
                 return self.carried;
             }
             Err(_) => {}
@@ -144,6 +148,7 @@ mod tests {
         check("type=ExtractField$Value field=n", &["value=n"]);
         check("type=ValueToKey fields=n", &["key.n=n", "value.n=n", "value.u=u"]);
         check("type=Cast$Value spec=n:int64", &["value.n=n", "value.u=u"]);
+        check("type=FilterByValue keep=value!=null", &["value.n=n", "value.u=u"]);
         check("type=DropHeaders headers=__klamm.values", &[]);
     }
 }

@@ -1,7 +1,8 @@
 //! The transformations of one connector, each with its predicate.
 
 use crate::{
-    Class, PREDICATES, Step, StepContext, TRANSFORMATIONS, carried::Probe, outbox, parts::Side, unwrap,
+    Class, PREDICATES, Step, StepContext, TRANSFORMATIONS, carried::Probe, filter, outbox, parts::Side,
+    unwrap,
 };
 use klamm_connect_core::{
     Data, DataError, Distortion, Distortions, Key, Problem, Record, Settings, Severity, Type, Value,
@@ -49,6 +50,7 @@ struct Link {
     /// The predicate, and the answer with which the step runs.
     condition: Option<(Step, bool)>,
     drops: Option<Dropped>,
+    compares_headers: bool,
 }
 
 #[derive(Debug)]
@@ -82,6 +84,7 @@ impl Chain {
                 step,
                 condition,
                 drops: Dropped::by(class, &own),
+                compares_headers: class == filter::CLASS && filter::reads_headers(&own),
             }));
         }
         problems.extend(
@@ -108,6 +111,12 @@ impl Chain {
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.links.is_empty()
+    }
+
+    /// True if a step needs the exact text of headers. `SimpleHeaderConverter` turns `007` into 7, and rounds fractions.
+    #[must_use]
+    pub fn compares_headers(&self) -> bool {
+        self.links.iter().any(|link| link.compares_headers)
     }
 
     /// The topic to which the records of `topic` go, unless they are tombstones or a predicate asks for their headers.
@@ -147,7 +156,7 @@ impl Chain {
             Carried::store(&carried, &mut record);
         }
 
-        for Link { class, step, condition, drops } in &mut self.links {
+        for Link { class, step, condition, drops, .. } in &mut self.links {
             let failure = |error| Failure { class, error };
             if let Some((test, wanted)) = condition
                 && test(&mut record, &mut self.context).map_err(failure)? != *wanted
@@ -202,7 +211,9 @@ pub(crate) fn build(
     } else if let Some(name) = own.get(&TYPE) {
         let message = match meant(classes, name) {
             Some(meant) => format!("is unknown; did you mean {meant}?"),
-            None => format!("only Java's worker can have the class {name}"),
+            None => {
+                format!("only Java's worker can have the class {name}{}", filter::native_alternative(name))
+            }
         };
         problems.push(Problem::error("type", message));
     }

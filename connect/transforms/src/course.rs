@@ -43,7 +43,7 @@ impl Course {
                 self.drops_deletes |= takes_tombstones != Some(false);
             }
             _ if takes_rows == Some(false) => {}
-            "Filter" => return Err("filters rows"),
+            "Filter" | "FilterByValue" => return Err("filters rows"),
             "EventRouter" => return Err("makes it an outbox, whose events must not be repeated"),
             "RegexRouter" if takes_rows.is_some() => {
                 step(&mut row, &mut StepContext::default()).map_err(|_| INVALID)?;
@@ -102,6 +102,7 @@ mod tests {
         for (own, cause) in [
             ("type=Filter", "filters"),
             ("type=Filter predicate=header", "filters"),
+            ("type=FilterByValue keep=value.a>1", "filters"),
             ("type=TimestampRouter", "several topics"),
             ("type=ExtractNewRecordState route.by.field=kind", "several topics"),
             ("type=EventRouter", "outbox"),

@@ -1,4 +1,5 @@
-//! The transformations and predicates of Apache Kafka, and Debezium's ExtractNewRecordState and EventRouter.
+//! The transformations and predicates of Apache Kafka, Debezium's ExtractNewRecordState and EventRouter, and a filter
+//! by values.
 //!
 //! This crate does no I/O and reads no clock.
 
@@ -8,6 +9,7 @@ mod chain;
 mod course;
 mod extract;
 mod fields;
+mod filter;
 mod flatten;
 mod headers;
 mod insert;
@@ -22,6 +24,7 @@ mod unwrap;
 
 pub use chain::{Chain, Dropped, Failure, missing_classes};
 pub use course::Course;
+pub use filter::native_alternative;
 pub use predicates::PREDICATES;
 
 use klamm_connect_core::{DataError, Distortion, Distortions, Key, Problem, Record, Settings};
@@ -90,6 +93,7 @@ pub const TRANSFORMATIONS: &[Class] = classes! {
     others: [
         "io.debezium.transforms.ExtractNewRecordState" => unwrap::KEYS, unwrap::build;
         "io.debezium.transforms.UnwrapFromEnvelope" => unwrap::KEYS, unwrap::build;
+        filter::CLASS => filter::KEYS, filter::build;
         outbox::CLASS => outbox::KEYS, outbox::build;
     ]
 };

@@ -5,6 +5,7 @@ use crate::{
     check::{check_connector, is_error, java_only},
     predecessor::reason_to_stay,
     rest::initial_state,
+    sample,
     settings::{OFFSET_FILE, Providers, WorkerSettings, clients, unused},
     store::OffsetStore,
 };
@@ -14,6 +15,7 @@ use klamm_connect_core::{
     file::{File, check_worker},
 };
 use klamm_connect_state::Target;
+use klamm_connect_transforms::native_alternative;
 use std::{
     path::{Path, PathBuf},
     sync::Arc,
@@ -27,6 +29,15 @@ pub enum Refusal {
     Invalid,
     /// The files name a class or a feature that only Kafka's worker has.
     NeedsJava,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub struct CheckOptions {
+    /// A CDC connector that last ran on Java needs Java.
+    pub keeps_java: bool,
+    /// Compares the converters of sinks with their topics. A start leaves that to the tasks, because one sink that
+    /// fails must not stop the other connectors.
+    pub reads_topics: bool,
 }
 
 /// Files without errors.
@@ -43,13 +54,12 @@ pub(crate) struct NewConnector {
 }
 
 impl Checked {
-    /// Adds a line to `report` for each problem of each file, also for warnings. With `keeps_java`, a CDC connector
-    /// that last ran on Java needs Java.
+    /// Adds a line to `report` for each problem of each file, also for warnings.
     pub async fn of(
         worker: &Path,
         connectors: &[PathBuf],
         plugins: Plugins,
-        keeps_java: bool,
+        CheckOptions { keeps_java, reads_topics }: CheckOptions,
         report: &mut Vec<String>,
     ) -> Result<Self, Refusal> {
         let (mut file, _) = read(worker, report).ok_or(Refusal::Invalid)?;
@@ -91,6 +101,12 @@ impl Checked {
             let (settings, problems) =
                 check_connector(&checked.settings, &checked.plugins, &file.settings.0).await;
             add(&mut file, problems);
+            if reads_topics && !file.has_errors() {
+                add(
+                    &mut file,
+                    sample::check_converters(&checked.settings, &checked.plugins, &settings).await,
+                );
+            }
             let name = settings.text(&common::NAME).to_owned();
             if checked.connectors.iter().any(|other| other.name == name) {
                 add(
@@ -108,8 +124,9 @@ impl Checked {
 
 /// One line for each setting and class of a file that only Kafka's worker has.
 fn java_needs(file: &str, problems: Vec<Problem>, settings: &Settings) -> Vec<String> {
-    let classes =
-        missing_classes(settings).into_iter().map(|class| format!("{class} needs Kafka's Java worker"));
+    let classes = missing_classes(settings)
+        .into_iter()
+        .map(|class| format!("{class} needs Kafka's Java worker{}", native_alternative(&class)));
     let needs = problems.iter().map(Problem::to_string).chain(classes);
     needs.map(|need| format!("{file}: error: {need}")).collect()
 }

@@ -19,6 +19,7 @@ mod predecessor;
 mod progress;
 mod rest;
 mod retry;
+mod sample;
 mod serve;
 mod settings;
 mod status;
@@ -29,7 +30,7 @@ mod task;
 mod tests;
 mod worker;
 
-pub use files::{Checked, Refusal};
+pub use files::{CheckOptions, Checked, Refusal};
 pub use loggers::Loggers;
 pub use metrics::metrics_reference;
 pub use serve::serve;

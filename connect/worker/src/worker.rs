@@ -191,8 +191,7 @@ impl Worker {
 
     /// The consumer group of a sink.
     pub fn group_of(&self, name: &str, connector: &Settings) -> klamm_types::Str {
-        let group = self.client_settings(connector, clients::CONSUMER).0.remove("group.id");
-        group.unwrap_or_else(|| format!("connect-{name}")).trim().into()
+        clients::group_of(name, &self.client_settings(connector, clients::CONSUMER))
     }
 }
 

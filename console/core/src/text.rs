@@ -1,6 +1,7 @@
 //! Names and records as text. Clients choose them, so each character that would not show as itself is written as an
 //! escape: control characters, and those that are invisible or change the direction of the text.
 
+pub use crate::escapes::is_hidden;
 use crate::{
     escapes,
     json::{self, Indenter, Kind},
@@ -17,12 +18,6 @@ impl ToHtml for Name<'_> {
         output.push(line(head));
         output.push(if rest.is_empty() { "" } else { "…" });
     }
-}
-
-pub fn is_hidden(letter: char) -> bool {
-    letter.is_control()
-        || matches!(letter, '\u{61c}' | '\u{200b}' | '\u{200e}' | '\u{200f}' | '\u{feff}')
-        || matches!(letter, '\u{2028}'..='\u{202e}' | '\u{2060}'..='\u{2069}')
 }
 
 pub fn line(text: &str) -> Cow<'_, str> {

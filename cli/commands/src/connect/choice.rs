@@ -35,7 +35,12 @@ pub fn native_program() -> PathBuf {
 }
 
 /// `paths` are the arguments for the native worker.
-pub async fn choose(wanted: Option<Kind>, files: &Files, paths: &[PathBuf]) -> anyhow::Result<Choice> {
+pub async fn choose(
+    wanted: Option<Kind>,
+    files: &Files,
+    paths: &[PathBuf],
+    only_check: bool,
+) -> anyhow::Result<Choice> {
     let java = |reason: &str| Choice {
         kind: Kind::Java,
         reason: reason.to_owned(),
@@ -57,7 +62,7 @@ pub async fn choose(wanted: Option<Kind>, files: &Files, paths: &[PathBuf]) -> a
         _ => {}
     }
     pending_build::wait().await?;
-    let output = match check(paths, wanted.is_none()).await {
+    let output = match check(paths, wanted.is_none(), only_check).await {
         Err(_) if wanted.is_none() => {
             return Ok(java("klamm-worker is neither beside klamm nor in the PATH"));
         }
@@ -78,12 +83,13 @@ pub async fn needs_java(paths: &[PathBuf], keeps_java: bool) -> bool {
     let files = paths.split_first().and_then(|(worker, connectors)| Files::read(worker, connectors).ok());
 
     files.is_some_and(|files| debezium::needs_own_default(&files))
-        || check(paths, keeps_java).await.is_ok_and(|output| output.status.code() == Some(NEEDS_JAVA))
+        || check(paths, keeps_java, false).await.is_ok_and(|output| output.status.code() == Some(NEEDS_JAVA))
 }
 
-async fn check(paths: &[PathBuf], keeps_java: bool) -> std::io::Result<Output> {
+async fn check(paths: &[PathBuf], keeps_java: bool, reads_topics: bool) -> std::io::Result<Output> {
     let mut check = Command::new(native_program());
     check.args(keeps_java.then_some("--keep-java"));
+    check.args((!reads_topics).then_some("--before-start"));
     check.args(["--check", "--"]).args(paths).stdin(Stdio::null()).kill_on_drop(true).output().await
 }
 

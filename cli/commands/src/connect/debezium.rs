@@ -69,7 +69,11 @@ impl Missing {
         let is_source = SOURCES.iter().any(|(source, _)| resolve_class(class, &[source], "Connector"));
         let is_shared = class.starts_with("io.debezium.") && !class.ends_with("Connector");
 
-        is_source || (is_shared && !self.0.is_empty())
+        // These are in Debezium's scripting jar, which no plug-in has.
+        let is_script =
+            ["io.debezium.transforms.Filter", "io.debezium.transforms.ContentBasedRouter"].contains(&class);
+
+        is_source || (is_shared && !is_script && !self.0.is_empty())
     }
 
     /// Adds the plug-ins to the settings of the worker.

@@ -103,7 +103,7 @@ async fn prepare(
     let exposure = settings::confine_rest_api(&mut files.worker.settings.0);
     let url = rest_url(&files.worker.settings.0["listeners"]);
     let mut paths = [&[file.to_owned()], connectors].concat();
-    let choice = choice::choose(wanted, &files, &paths).await?;
+    let choice = choice::choose(wanted, &files, &paths, only_check).await?;
     let name = name_of(choice.kind);
     output::progress(format_args!("taking the {name} worker: {}", choice.reason));
     let guard = match choice.kind {

@@ -58,6 +58,10 @@ pub(crate) fn parse(bytes: &[u8]) -> Result<Json, DataError> {
     if text.trim_ascii().is_empty() { Ok(Json::Null) } else { parse_like_jackson(text).map_err(refused) }
 }
 
+pub(crate) fn needs_envelopes(settings: &Settings) -> bool {
+    settings.flag(&ENVELOPES) && settings.text(&CONTENT).is_empty()
+}
+
 pub(crate) struct JsonConverter {
     has_envelopes: bool,
     dialect: Dialect,
@@ -153,9 +157,7 @@ impl Local for JsonConverter {
             _ if self.fixed.is_some() => (self.fixed.clone(), &json),
             (Some(schema), Some(payload)) if json.members().len() == 2 => (self.schema_of(schema)?, payload),
             _ => {
-                return bad(
-                    "JsonConverter expects only \"schema\" and \"payload\"; for plain JSON set schemas.enable=false",
-                );
+                return bad("JsonConverter with schemas.enable=true expects only \"schema\" and \"payload\"");
             }
         };
         Ok(Data { value: read::value(schema.as_ref(), payload, self.dialect, found)?, schema })

@@ -3,6 +3,7 @@
 use super::{Answer, Failure, connectors::properties, reply, secrets};
 use crate::{
     check::is_error,
+    sample,
     worker::{VERSION, Worker},
 };
 use klamm_connect_api::{About, Context, Direction, Plugin, Reply};
@@ -129,6 +130,9 @@ pub async fn validate(worker: &Worker, class: &str, body: &Value) -> Answer {
         return Err(Failure(400, format!("connector.class differs from the class in the path, {class}")));
     }
     let (settings, mut problems) = secrets::check(worker, &config).await;
+    if !problems.iter().any(is_error) {
+        problems.extend(sample::check_converters(&worker.settings, &worker.plugins, &settings).await);
+    }
     let outages = problems.iter().filter(|problem| problem.severity == Severity::Outage);
     let outages: Vec<String> = outages.map(ToString::to_string).collect();
     let warnings = problems.iter().filter(|problem| problem.severity == Severity::Warning);

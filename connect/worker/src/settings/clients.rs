@@ -147,6 +147,11 @@ pub fn of(worker: &Settings, connector: &Settings, client: &str) -> Settings {
     Settings(shared.chain(own.0).chain(overrides.0).collect())
 }
 
+/// Returns the consumer group of the sink `name`.
+pub fn group_of(name: &str, consumer: &Settings) -> klamm_types::Str {
+    consumer.0.get("group.id").cloned().unwrap_or_else(|| format!("connect-{name}")).trim().into()
+}
+
 /// `client_id` applies unless the settings have one.
 pub fn connect(settings: &Settings, client_id: &str) -> Result<Cluster, String> {
     connect_following(settings, client_id, Arc::new(|| None))

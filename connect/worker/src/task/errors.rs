@@ -8,6 +8,7 @@ use crate::{
 };
 use bytes::Bytes;
 use klamm_connect_api::{Error, Result, Tolerance, TopicPartition, Trace};
+use klamm_connect_converters::names_converter;
 use klamm_connect_core::{DataError, Settings, common};
 use klamm_sdk::NewTopic;
 use std::sync::Arc;
@@ -61,7 +62,9 @@ impl BadRecords {
         let mut metrics = metrics.lock();
         metrics.failures += 1;
         if !self.tolerance.skips(*needs) {
-            return Err(Error::Fatal(format!("{error} ({class} at {place}; {})", needs.hint())));
+            // With the wrong converter, the tolerance would skip all records.
+            let hint = if names_converter(error) { String::new() } else { format!("; {}", needs.hint()) };
+            return Err(Error::Fatal(format!("{error} ({class} at {place}{hint})")));
         }
         run.ledger.lock().count_rejected(stage.name(), format!("{error}; {class} at {place}"));
         metrics.skipped += 1;

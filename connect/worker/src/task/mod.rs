@@ -19,8 +19,8 @@ mod source;
 mod topics;
 
 pub use clients::{Clients, KafkaClients};
-pub use pipeline::ConverterSchemas;
 use pipeline::Pipeline;
+pub use pipeline::{ConverterSchemas, expectations};
 pub use restores::ClusterOrigin;
 pub use topics::{Subscription, TopicRules};
 #[cfg(test)]

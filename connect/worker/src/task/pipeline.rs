@@ -14,7 +14,7 @@ use klamm_connect_api::{
     Converter, Error, Misfit, Origin, Plugin, Remarks, Rest, Result, SinkRecord, Surroundings, TopicSchemas,
     Trace, async_trait,
 };
-use klamm_connect_converters::{HeaderConverter, converter, json::lacks_schemas};
+use klamm_connect_converters::{Expectation, HeaderConverter, converter, json::lacks_schemas};
 use klamm_connect_core::{
     Data, DataError, Distortion, Distortions, Header, Problem, Record, SchemaRef, Settings, Value,
     carried::{Carried, Cause, VALUES_HEADER},
@@ -22,9 +22,11 @@ use klamm_connect_core::{
     evolution::LogPosition,
 };
 use klamm_connect_transforms::{Chain, Dropped};
+use klamm_registry_formats::framing::Part;
 use std::{collections::BTreeSet, sync::Arc};
 
 const BYTES: &str = "org.apache.kafka.connect.converters.ByteArrayConverter";
+const STRINGS: &str = "org.apache.kafka.connect.storage.StringConverter";
 const SIMPLE_HEADERS: &str = "org.apache.kafka.connect.storage.SimpleHeaderConverter";
 
 const TOO_LARGE: Misfit = Misfit {
@@ -71,6 +73,7 @@ pub struct Pipeline {
     key: Named<Box<dyn Converter>>,
     value: Named<Box<dyn Converter>>,
     headers: Named<HeaderConverter>,
+    expected: [Expectation; 2],
     chain: Chain,
     carrier: Carrier,
     retries: Policy,
@@ -106,6 +109,14 @@ fn build<T>(
         new(&class, &settings).map_err(|problems| problems.into_iter().map(place).collect::<Vec<_>>())?,
         class,
     ))
+}
+
+/// Returns the formats that a sink's converters of keys and of values read.
+pub fn expectations(worker: &Settings, connector: &Settings, takes_bytes: bool) -> [Expectation; 2] {
+    ["key.converter", "value.converter"].map(|setting| {
+        build(setting, [worker, connector], takes_bytes, |class, own| Ok(Expectation::of(class, own)))
+            .map_or(Expectation::Unknown, |found| found.0)
+    })
 }
 
 /// Asks a converter of its own, because that of the pipeline belongs to the task's loop.
@@ -167,6 +178,7 @@ impl Pipeline {
                 key,
                 value,
                 headers,
+                expected: expectations(worker, connector, takes_bytes),
                 chain,
                 carrier: Carrier::new(connector, lacks_schemas),
                 retries: Policy::of_converters(connector),
@@ -218,6 +230,10 @@ impl Pipeline {
     /// For a sink.
     pub fn serving(mut self, plugin: &dyn Plugin) -> Self {
         self.carrier.serve(plugin);
+        if self.chain.compares_headers() && self.headers.1.contains("SimpleHeader") {
+            let exact = HeaderConverter::new(STRINGS, &Settings::default()).expect("it needs no settings");
+            self.headers = Named(exact, STRINGS.to_owned());
+        }
         self
     }
 
@@ -364,15 +380,27 @@ impl Pipeline {
         let header = |name: &str| raw.headers.iter().rfind(|one| *one.key == *name.as_bytes())?.value.clone();
         let surroundings = Surroundings { header: &header };
 
-        let key =
-            converted!(self.decode_key(run, topic, raw.key.as_ref(), &header).await, KeyConverter, self.key);
+        let expected = self.expected;
+        let advise = |part: Part, decoded: Result<Data>| match decoded {
+            Err(Error::Data(error)) => Err(Error::Data(match expected[part as usize].mismatch(part, raw) {
+                Some(mismatch) => mismatch.explain(&error),
+                None => error,
+            })),
+            other => other,
+        };
+
+        let key = self.decode_key(run, topic, raw.key.as_ref(), &header).await;
+        let key = converted!(advise(Part::Key, key), KeyConverter, self.key);
         let mut value = converted!(
             match self.carrier.read(1, raw.value.as_ref(), &header) {
                 Some(typed) => typed.map_err(Error::from),
-                None => retry!(
-                    run,
-                    self.retries,
-                    self.value.0.decode_fetched(topic, raw.value.as_ref(), surroundings)
+                None => advise(
+                    Part::Value,
+                    retry!(
+                        run,
+                        self.retries,
+                        self.value.0.decode_fetched(topic, raw.value.as_ref(), surroundings)
+                    )
                 ),
             },
             ValueConverter,

@@ -8,6 +8,7 @@ mod protobuf;
 mod thrift;
 mod xml;
 
+use crate::filter::Reading;
 pub use internal::record_type;
 use klamm_protocol::DecodeError;
 use klamm_records::Record;
@@ -46,6 +47,12 @@ pub struct Shown {
     pub text: String,
     /// False for hexadecimal digits and XML, and for NaN and infinity, which JSON lacks.
     pub is_json: bool,
+}
+
+impl<'a> From<&'a Shown> for Reading<'a> {
+    fn from(shown: &'a Shown) -> Self {
+        if shown.is_json { Self::Json(&shown.text) } else { Self::Text(&shown.text) }
+    }
 }
 
 /// Continues "the value …".

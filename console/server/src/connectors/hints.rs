@@ -7,13 +7,14 @@ use klamm_security::redaction::is_secret;
 
 pub const REGISTRY: &str = "schema.registry.url";
 
-const PURPOSES: [(&str, &str); 19] = [
+const PURPOSES: [(&str, &str); 20] = [
     ("JdbcSourceConnector", "Reads the rows of a database into topics."),
     ("TableSink", "Keeps a topic as an Iceberg, Delta or Hudi table."),
     ("PostgresConnector", "Streams the inserts, updates and deletes of PostgreSQL (CDC)."),
     ("MySqlConnector", "Streams the inserts, updates and deletes of MySQL (CDC)."),
     ("MariaDbConnector", "Streams the inserts, updates and deletes of MariaDB (CDC)."),
     ("JdbcSinkConnector", "Writes the records of topics into a database."),
+    ("HttpSinkConnector", "Sends the records of topics to a webhook."),
     ("DatagenConnector", "Fills a topic with sample records."),
     ("BucketSink", "Writes topics as files into any bucket or directory."),
     ("S3SinkConnector", "Writes topics as files into a bucket of S3."),
@@ -32,6 +33,7 @@ const PURPOSES: [(&str, &str); 19] = [
 /// Settings that most people set, in the order of the form. The native worker calls only required ones important.
 const ESSENTIAL: &[&str] = &[
     "topics",
+    "http.api.url",
     "connection.url",
     "connection.user",
     "connection.username",

@@ -8,9 +8,8 @@
 //! test      = operator literal | "contains" literal | "exists" | "is" ["not"] "null"
 //! ```
 
-use super::{Condition, Field, Literal, Step, Test, time::Moment};
-use crate::{decoders::Part, json};
-use klamm_registry_formats::json::Number;
+use crate::{Condition, Field, Literal, Step, Test, json, moment::Moment};
+use klamm_registry_formats::{framing::Part, json::Number};
 use std::cmp::Ordering::{self, Equal, Greater, Less};
 
 const BYTES_MAX: usize = 16 << 10;
@@ -36,7 +35,8 @@ fn place(rest: &str) -> String {
 
 type Parsed<T> = Result<T, BadFilter>;
 
-pub(super) fn parse(text: &str, now_millis: i64) -> Parsed<Condition> {
+/// Without `now_millis` there are no ages.
+pub(crate) fn parse(text: &str, now_millis: Option<i64>) -> Parsed<Condition> {
     if text.len() > BYTES_MAX {
         return Err(BadFilter::TooLarge);
     }
@@ -53,7 +53,7 @@ pub(super) fn parse(text: &str, now_millis: i64) -> Parsed<Condition> {
 #[derive(Clone, Copy)]
 struct Parser<'a> {
     rest: &'a str,
-    now_millis: i64,
+    now_millis: Option<i64>,
 }
 
 fn is_in_name(letter: char) -> bool {
@@ -176,12 +176,21 @@ impl<'a> Parser<'a> {
             Field::Partition | Field::Offset if !json::is_number(&literal.text) => {
                 Err(before.needs("a number"))
             }
-            Field::Timestamp => match klamm_units::parse_time_or_number(&literal.text, self.now_millis) {
-                Ok(millis) => Ok(Literal::new(millis.to_string(), false)),
-                Err(_) => {
-                    Err(before.needs("a time such as 2026-01-31T14:30, an age such as 15m, or @MILLISECONDS"))
-                }
-            },
+            Field::Timestamp => {
+                let at = |now| klamm_units::parse_time_or_number(&literal.text, now).ok();
+                let (millis, expected) = match self.now_millis {
+                    Some(now) => {
+                        (at(now), "a time such as 2026-01-31T14:30, an age such as 15m, or @MILLISECONDS")
+                    }
+                    // Only an age depends on the present.
+                    None => {
+                        (at(0).filter(|_| at(0) == at(i64::MAX)), "a fixed time such as 2026-01-31T14:30")
+                    }
+                };
+                millis
+                    .map(|millis| Literal::new(millis.to_string(), false))
+                    .ok_or_else(|| before.needs(expected))
+            }
             _ => Ok(literal),
         }
     }
@@ -262,7 +271,7 @@ impl Literal {
         }
     }
 
-    fn with_time(self, now_millis: i64) -> Self {
+    fn with_time(self, now_millis: Option<i64>) -> Self {
         Self { time: Moment::parse(&self.text, now_millis), ..self }
     }
 

@@ -1,7 +1,6 @@
 //! The escapes in the strings of JSON. Writers differ in what they escape: Python writes `ü` as `\u00fc`, PHP `/` as
 //! `\/`, and Go `<` as `\u003c`. People search and read the text that these stand for.
 
-use crate::text::is_hidden;
 use std::borrow::Cow;
 
 /// Bytes as they are, or one escape.
@@ -47,6 +46,13 @@ fn escape(bytes: &[u8]) -> Option<(char, usize)> {
 fn code_unit(bytes: &[u8]) -> Option<u16> {
     let digits = bytes.strip_prefix(b"\\u")?.get(..4)?;
     digits.iter().try_fold(0, |unit: u16, digit| Some(unit << 4 | char::from(*digit).to_digit(16)? as u16))
+}
+
+/// Returns true for a character that would not show as itself.
+pub fn is_hidden(letter: char) -> bool {
+    letter.is_control()
+        || matches!(letter, '\u{61c}' | '\u{200b}' | '\u{200e}' | '\u{200f}' | '\u{feff}')
+        || matches!(letter, '\u{2028}'..='\u{202e}' | '\u{2060}'..='\u{2069}')
 }
 
 /// Writes JSON, or its beginning, with only the escapes that it needs and those of invisible characters. The result is

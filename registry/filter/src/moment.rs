@@ -1,17 +1,16 @@
-//! Compares the dates and times of Avro records with those in a filter.
+//! Compares the dates and times of records with those in a filter.
 
-use super::{Literal, Step, Test, Value};
 use crate::{
-    json,
-    times::{self, EPOCH, SECOND_NANOS, ValueType},
+    Fields, Literal, Test, Value, json,
+    times::{self, EPOCH, SECOND_NANOS},
 };
 use jiff::{civil::Time, fmt::temporal::Pieces};
-use klamm_registry_formats::{Schema, avro::Logical};
+use klamm_registry_formats::avro::Logical;
 use std::cmp::Ordering;
 
 /// A literal as a time, in nanoseconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Moment {
+pub(crate) enum Moment {
     Instant(i128),
     /// A date, or a date and a time, without an offset.
     Civil(i128),
@@ -20,7 +19,7 @@ pub(super) enum Moment {
 
 impl Moment {
     /// Unlike the timestamp of a record, a field can be before 1970 and finer than a millisecond.
-    pub fn parse(text: &str, now_millis: i64) -> Option<Self> {
+    pub fn parse(text: &str, now_millis: Option<i64>) -> Option<Self> {
         let text = text.trim();
         if json::is_number(text) {
             return None;
@@ -44,7 +43,7 @@ impl Moment {
         let millis: i64 = match text.strip_prefix('@') {
             Some(digits) => digits.parse().ok()?,
             // `parse_time` stops at 1970, so the age is measured from the largest time.
-            None => now_millis - (i64::MAX - klamm_units::parse_time(text, i64::MAX).ok()?),
+            None => now_millis? - (i64::MAX - klamm_units::parse_time(text, i64::MAX).ok()?),
         };
         Some(Self::Instant(i128::from(millis) * 1_000_000))
     }
@@ -54,8 +53,8 @@ impl Moment {
 type Compared<T> = Option<Result<T, &'static str>>;
 
 /// Returns `None` unless both the field and the literal are times.
-pub(super) fn passes(test: &Test, value: &Value<'_>, schema: &Schema, path: &[Step]) -> Compared<bool> {
-    let field = || path.iter().try_fold(ValueType::root(schema)?, |parent, step| parent.child(&step.name));
+pub(crate) fn passes(test: &Test, value: &Value<'_>, fields: &dyn Fields, path: &[&str]) -> Compared<bool> {
+    let field = || fields.logical(path);
 
     Some(match (test, value) {
         (Test::Equals(Literal { time: Some(time), .. }), Value::Number(digits)) => {
@@ -69,12 +68,11 @@ pub(super) fn passes(test: &Test, value: &Value<'_>, schema: &Schema, path: &[St
         }
         (Test::Contains(Literal { number: None, text, .. }), Value::Number(digits)) => {
             // `007` is no JSON number, but can be a part of the digits.
-            let readable =
-                times::to_text(field()?.logical()?, digits).filter(|_| text.contains(['-', ':']))?;
+            let readable = times::to_text(field()?, digits).filter(|_| text.contains(['-', ':']))?;
             Ok(readable.contains(text))
         }
         (Test::Contains(Literal { time: Some(time), .. }), Value::Json(array)) if array.starts_with('[') => {
-            let element = field()?.child("")?;
+            let element = fields.logical(&[path, &["0"]].concat())?;
             let orders = json::children(array).filter_map(|(_, digits)| compare(element, digits, *time));
             orders.map(|order| order.map(Ordering::is_eq)).find(|is_equal| *is_equal != Ok(false))?
         }
@@ -82,8 +80,7 @@ pub(super) fn passes(test: &Test, value: &Value<'_>, schema: &Schema, path: &[St
     })
 }
 
-fn compare(field: ValueType<'_>, digits: &str, time: Moment) -> Compared<Ordering> {
-    let logical = field.logical()?;
+fn compare(logical: Logical, digits: &str, time: Moment) -> Compared<Ordering> {
     let stored = times::to_nanos(logical, digits)?;
 
     Some(match (logical, time) {

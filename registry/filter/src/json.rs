@@ -6,7 +6,7 @@ use serde::de::IgnoredAny;
 use std::borrow::Cow;
 
 /// Deeper levels are not indented further, so the result stays in proportion to the input.
-pub(crate) const INDENT_MAX: usize = 16;
+pub const INDENT_MAX: usize = 16;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {

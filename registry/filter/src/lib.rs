@@ -3,20 +3,51 @@
 //! A filter has three answers. It cannot decide on a record whose field it cannot read, unless its other conditions
 //! settle the matter. Callers count and name those records.
 
+pub mod escapes;
+pub mod json;
+mod moment;
 mod parse;
-mod time;
+pub mod times;
 
-use crate::{
-    decoders::{self, Part, Shown},
-    json, text,
-};
 use klamm_records::Record;
-use klamm_registry_formats::{Schema, json::Number};
+use klamm_registry_formats::{Schema, avro::Logical, framing::Part, json::Number};
 pub use parse::BadFilter;
-use std::{borrow::Cow, cell::OnceCell, cmp::Ordering};
+use std::{borrow::Cow, cell::OnceCell, cmp::Ordering, fmt::Debug};
+use times::ValueType;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Filter(Condition);
+pub struct Filter {
+    condition: Condition,
+    is_strict: bool,
+}
+
+/// A part of a record that a filter can name.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Input {
+    Content(Part),
+    Headers,
+    Topic,
+    Partition,
+    Offset,
+    Timestamp,
+}
+
+/// The facts about the fields of a key or a value that its JSON does not show. A path has names and indexes.
+pub trait Fields: Debug {
+    /// Returns the type of a date or a time.
+    fn logical(&self, path: &[&str]) -> Option<Logical>;
+
+    /// Returns a reason that continues "the value …" if the JSON lacks the true content of the field.
+    fn doubt(&self, _path: &[&str]) -> Option<&'static str> {
+        None
+    }
+}
+
+impl Fields for Schema {
+    fn logical(&self, path: &[&str]) -> Option<Logical> {
+        path.iter().try_fold(ValueType::root(self)?, |parent, name| parent.child(name))?.logical()
+    }
+}
 
 /// The result of the decoder for a key or a value.
 #[derive(Clone, Copy, Debug)]
@@ -26,15 +57,11 @@ pub enum Reading<'a> {
     Json(&'a str),
     /// The JSON that this schema has printed.
     Schema(&'a str, &'a Schema),
+    /// The JSON of a record of Connect.
+    Typed(&'a str, &'a dyn Fields),
     Text(&'a str),
-    /// With a reason that continues "the value …".
+    /// With a reason that continues "the value …". For null bytes, a filter then only knows that they are null.
     Failed(&'a str),
-}
-
-impl<'a> From<&'a Shown> for Reading<'a> {
-    fn from(shown: &'a Shown) -> Self {
-        if shown.is_json { Self::Json(&shown.text) } else { Self::Text(&shown.text) }
-    }
 }
 
 pub struct Candidate<'a> {
@@ -95,7 +122,7 @@ struct Literal {
     text: String,
     /// The text as a number, if it is one.
     number: Option<Number>,
-    time: Option<time::Moment>,
+    time: Option<moment::Moment>,
     is_quoted: bool,
     is_null: bool,
 }
@@ -115,16 +142,42 @@ enum Value<'a> {
 impl Filter {
     /// An age in the filter counts back from `now_millis`.
     pub fn parse(text: &str, now_millis: i64) -> Result<Self, BadFilter> {
-        parse::parse(text, now_millis).map(Self)
+        Ok(Self { condition: parse::parse(text, Some(now_millis))?, is_strict: false })
+    }
+
+    /// For a filter that drops records for good. It has no ages, so that a replay gives the same answers. And it cannot
+    /// decide on a text or an object that it must order against a number.
+    pub fn parse_strict(text: &str) -> Result<Self, BadFilter> {
+        Ok(Self { condition: parse::parse(text, None)?, is_strict: true })
+    }
+
+    pub fn reads(&self, input: Input) -> bool {
+        self.condition.reads(input)
     }
 
     pub fn matches(&self, candidate: &Candidate<'_>) -> Result<bool, Undecided> {
-        Judge { candidate, documents: Default::default() }.holds(&self.0)
+        Judge { candidate, is_strict: self.is_strict, documents: Default::default() }.holds(&self.condition)
+    }
+}
+
+impl Condition {
+    fn reads(&self, input: Input) -> bool {
+        match self {
+            Self::Any(inner) | Self::All(inner) => inner.iter().any(|one| one.reads(input)),
+            Self::Not(inner) => inner.reads(input),
+            Self::Test(Field::Content(part, _), _) => input == Input::Content(*part),
+            Self::Test(Field::Header(_) | Field::Headers, _) => input == Input::Headers,
+            Self::Test(Field::Topic, _) => input == Input::Topic,
+            Self::Test(Field::Partition, _) => input == Input::Partition,
+            Self::Test(Field::Offset, _) => input == Input::Offset,
+            Self::Test(Field::Timestamp, _) => input == Input::Timestamp,
+        }
     }
 }
 
 struct Judge<'a> {
     candidate: &'a Candidate<'a>,
+    is_strict: bool,
     /// The raw key and value if they are JSON. Each is checked once at most.
     documents: [OnceCell<Option<&'a str>>; 2],
 }
@@ -137,23 +190,49 @@ impl<'a> Judge<'a> {
             Condition::Not(inner) => Ok(!self.holds(inner)?),
             Condition::Test(field, test) => {
                 let values = self.values(field, test)?;
-                if let (Field::Content(part, path), [value]) = (field, &values[..])
-                    && let Reading::Schema(_, schema) = self.candidate.readings[*part as usize]
-                    && let Some(answer) = time::passes(test, value, schema, path)
-                {
-                    return answer.map_err(|reason| Undecided { part: *part, reason: reason.to_owned() });
-                }
+                let Field::Content(part, path) = field else { return Ok(test.passes(&values)) };
 
-                if let (Field::Content(part, _), Test::Ordered(_, literal)) = (field, test)
-                    && literal.number.is_none()
-                    && matches!(values[..], [Value::Number(_)])
-                {
-                    // "No" would hide all records from `> 1,000`, and from a date beside a field of milliseconds.
-                    let reason = "has a number where the filter has none".to_owned();
-                    return Err(Undecided { part: *part, reason });
-                }
-                Ok(test.passes(&values))
+                let answer = self.test_content(*part, path, test, &values);
+                answer.map_err(|reason| Undecided { part: *part, reason: reason.to_owned() })
             }
+        }
+    }
+
+    fn test_content(
+        &self,
+        part: Part,
+        path: &[Step],
+        test: &Test,
+        values: &[Value<'_>],
+    ) -> Result<bool, &'a str> {
+        let fields: Option<&dyn Fields> = match self.candidate.readings[part as usize] {
+            Reading::Schema(_, schema) => Some(schema),
+            Reading::Typed(_, fields) => Some(fields),
+            _ => None,
+        };
+        if let Some(fields) = fields {
+            let path: Vec<&str> = path.iter().map(|step| step.name.as_str()).collect();
+            if let Some(reason) = fields.doubt(&path).filter(|_| !path.is_empty() || test.looks_inside()) {
+                return Err(reason);
+            }
+            if let [value] = values
+                && let Some(answer) = moment::passes(test, value, fields, &path)
+            {
+                return answer;
+            }
+        }
+
+        // "No" would hide all records from `> 1,000`, and from a date beside a field of milliseconds.
+        match (test, values) {
+            (Test::Ordered(_, Literal { number: None, .. }), [Value::Number(_)]) => {
+                Err("has a number where the filter has none")
+            }
+            (Test::Ordered(_, literal), [value @ (Value::Text(_) | Value::Json(_))])
+                if self.is_strict && value.order(literal).is_none() =>
+            {
+                Err("has a text, an object or an array that the filter cannot order")
+            }
+            _ => Ok(test.passes(values)),
         }
     }
 
@@ -197,24 +276,23 @@ impl<'a> Judge<'a> {
     }
 
     fn whole(&self, part: Part, test: &Test) -> Result<Vec<Value<'a>>, &'a str> {
-        let Some(bytes) = decoders::bytes_of(part, self.candidate.record) else {
-            return Ok(vec![Value::Null]);
-        };
-        let looks_inside = !matches!(
-            test,
-            Test::Exists
-                | Test::Equals(Literal { is_null: true, .. })
-                | Test::Differs(Literal { is_null: true, .. })
-        );
-
-        let source = match self.candidate.readings[part as usize] {
-            Reading::Json(json) | Reading::Schema(json, _) if !matches!(test, Test::Contains(_)) => {
-                return Ok(vec![Value::of_json(json)]);
+        let reading = self.candidate.readings[part as usize];
+        let source = match (reading, self.bytes(part)) {
+            (Reading::Failed(reason), _) if test.looks_inside() => return Err(reason),
+            (_, None) => return Ok(vec![Value::Null]),
+            (Reading::Json(json) | Reading::Schema(json, _) | Reading::Typed(json, _), _) => {
+                if !matches!(test, Test::Contains(_)) {
+                    return Ok(vec![Value::of_json(json)]);
+                }
+                json
             }
-            Reading::Json(text) | Reading::Schema(text, _) | Reading::Text(text) => text,
-            _ if !looks_inside => return Ok(vec![Value::Binary(bytes)]),
-            Reading::Failed(reason) => return Err(reason),
-            Reading::Raw => text::head(bytes, usize::MAX).ok_or("is binary, and needs a decoder")?,
+            (Reading::Text(text), _) => text,
+            (_, Some(bytes)) if !test.looks_inside() => return Ok(vec![Value::Binary(bytes)]),
+            // Most numbers have a zero byte.
+            (_, Some(bytes)) => str::from_utf8(bytes)
+                .ok()
+                .filter(|text| !text.contains('\0'))
+                .ok_or("is binary, and needs a decoder")?,
         };
 
         // Text that is JSON also counts as what it stands for: `"abc"` as `abc`, and `M\u00fcller` as `Müller`.
@@ -233,18 +311,23 @@ impl<'a> Judge<'a> {
     }
 
     fn inside(&self, part: Part, path: &[Step]) -> Result<Vec<Value<'a>>, &'a str> {
-        let Some(bytes) = decoders::bytes_of(part, self.candidate.record) else { return Ok(Vec::new()) };
-        let document = match self.candidate.readings[part as usize] {
-            Reading::Json(json) | Reading::Schema(json, _) => json,
-            Reading::Failed(reason) => return Err(reason),
-            Reading::Text(_) => return Err("is not shown as JSON"),
-            Reading::Raw => {
+        let document = match (self.candidate.readings[part as usize], self.bytes(part)) {
+            (Reading::Failed(reason), _) => return Err(reason),
+            (_, None) => return Ok(Vec::new()),
+            (Reading::Json(json) | Reading::Schema(json, _) | Reading::Typed(json, _), _) => json,
+            (Reading::Text(_), _) => return Err("is not shown as JSON"),
+            (Reading::Raw, Some(bytes)) => {
                 self.documents[part as usize].get_or_init(|| document(bytes)).ok_or("is not JSON")?
             }
         };
 
         let found = path.iter().try_fold(document.trim_ascii(), |json, step| step.follow(json));
         Ok(found.map(Value::of_json).into_iter().collect())
+    }
+
+    fn bytes(&self, part: Part) -> Option<&'a [u8]> {
+        let record = self.candidate.record;
+        if part == Part::Key { record.key.as_deref() } else { record.value.as_deref() }
     }
 }
 
@@ -269,6 +352,15 @@ impl Step {
 }
 
 impl Test {
+    fn looks_inside(&self) -> bool {
+        !matches!(
+            self,
+            Self::Exists
+                | Self::Equals(Literal { is_null: true, .. })
+                | Self::Differs(Literal { is_null: true, .. })
+        )
+    }
+
     /// An absent field passes no test.
     fn passes(&self, values: &[Value<'_>]) -> bool {
         let mut all = values.iter();
