@@ -1,6 +1,7 @@
 //! The source and the sink for MySQL, MariaDB and PostgreSQL, with the settings of Confluent's JDBC connectors.
 //!
-//! Values reach the database only as parameters, and names only through `Dialect::quote`.
+//! Values reach the database only as parameters or through `Statement::inline`, and names only through
+//! `Dialect::quote`.
 
 mod database;
 mod mapping;

@@ -131,6 +131,18 @@ impl ConsumerSettings {
             rack: client.text(&RACK).to_owned(),
         }
     }
+
+    /// A sink that writes the records of each call at once could never fill a larger batch. `keys` are the sink's.
+    pub fn of_sink(client: &Settings, connector: &Settings, keys: &[Key]) -> Self {
+        let mut settings = Self::of(client);
+        if client.given(&POLL_RECORDS.key).is_none()
+            && let Some(batch) = keys.iter().find(|key| key.name == "batch.size")
+        {
+            settings.poll_records =
+                settings.poll_records.max(connector.number(batch).try_into().unwrap_or(0));
+        }
+        settings
+    }
 }
 
 pub const PRODUCER: &str = "producer";

@@ -161,6 +161,36 @@ impl Connection {
         rows.iter().map(|row| column(dialect, row)).collect()
     }
 
+    /// By column, its type with the length and the scale. MySQL adds its attributes, and has none for a view.
+    pub async fn definitions(
+        &mut self,
+        table: &TableName,
+        columns: &[Column],
+    ) -> Result<BTreeMap<String, String>, Failure> {
+        const POSTGRES: &str = "SELECT attname::text, CASE typtype WHEN 'd' THEN format_type(typbasetype, typtypmod) \
+            ELSE format_type(atttypid, atttypmod) END FROM pg_attribute JOIN pg_type t ON t.oid = atttypid \
+            WHERE attrelid = to_regclass(format('%I.%I', $1, $2)) AND attnum > 0";
+
+        if self.dialect == Dialect::Postgres {
+            let rows = self.run(Statement::new(POSTGRES, &[&table.schema, &table.name])).await?;
+            return rows.iter().map(|row| Ok((row.text(0)?.to_owned(), row.text(1)?.to_owned()))).collect();
+        }
+
+        let row = self
+            .row(Statement::new(format!("SHOW CREATE TABLE {}", table.quoted(self.dialect)), &[]))
+            .await?;
+        let text = row.text(1)?;
+        let find = |column: &Column| {
+            // The second quotes are those of the SQL mode ANSI_QUOTES.
+            let starts = [Dialect::MySql, Dialect::Postgres]
+                .map(|quotes| format!("  {} ", quotes.quote(&column.name)));
+            let found =
+                text.lines().find_map(|line| starts.iter().find_map(|start| line.strip_prefix(start)))?;
+            Some((column.name.clone(), found.trim_end_matches(',').to_owned()))
+        };
+        Ok(columns.iter().filter_map(find).collect())
+    }
+
     /// The columns in the order of its index. Empty if there is none.
     pub async fn primary_key(&mut self, table: &TableName) -> Result<Vec<String>, Failure> {
         const MYSQL: &str = "SELECT column_name FROM information_schema.statistics \

@@ -9,7 +9,7 @@ use sqlx::{
     postgres::{PgArguments, PgRow},
     query::Query,
 };
-use std::time::Duration;
+use std::{ops::Range, time::Duration};
 
 #[derive(Clone, Debug, PartialEq)]
 pub enum Parameter {
@@ -21,7 +21,32 @@ pub enum Parameter {
     Text(String),
     Bytes(Vec<u8>),
     /// Only for PostgreSQL.
-    Texts(Vec<Option<String>>),
+    Texts(Texts),
+}
+
+/// An array of texts in one allocation.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Texts {
+    joined: String,
+    ranges: Vec<Option<Range<usize>>>,
+}
+
+impl Texts {
+    pub fn iter(&self) -> impl Iterator<Item = Option<&str>> {
+        self.ranges.iter().map(|range| Some(&self.joined[range.clone()?]))
+    }
+}
+
+impl<'a> FromIterator<Option<&'a str>> for Texts {
+    fn from_iter<I: IntoIterator<Item = Option<&'a str>>>(texts: I) -> Self {
+        let mut joined = String::new();
+        let mut append = |text: &str| {
+            joined.push_str(text);
+            joined.len() - text.len()..joined.len()
+        };
+        let ranges = texts.into_iter().map(|text| text.map(&mut append)).collect();
+        Self { joined, ranges }
+    }
 }
 
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -59,7 +84,7 @@ impl Statement {
             Parameter::Decimal(number) => query.bind(number),
             Parameter::Text(text) => query.bind(text),
             Parameter::Bytes(bytes) => query.bind(bytes),
-            Parameter::Texts(texts) => query.bind(texts),
+            Parameter::Texts(texts) => query.bind(Vec::from_iter(texts.iter())),
         })
     }
 }
@@ -92,6 +117,8 @@ impl Row {
 pub(super) enum Link {
     MySql(MySqlConnection),
     Postgres(PgConnection),
+    #[cfg(test)]
+    Scripted(super::scripted::Server),
 }
 
 pub struct Connection {
@@ -165,9 +192,10 @@ impl Connection {
         self.begin().await
     }
 
-    async fn begin_with(&mut self, sql: &str) -> Result<(), Failure> {
-        self.command(sql).await?;
+    /// `sql` begins a transaction, and may go on with its first statements.
+    pub async fn begin_with(&mut self, sql: &str) -> Result<(), Failure> {
         self.is_in_transaction = true;
+        self.command(sql).await?;
 
         if self.is_pooled
             && let Some(path) = &self.search_path
@@ -225,6 +253,8 @@ impl Connection {
             Link::Postgres(link) => {
                 link.fetch(statement.postgres().persistent(!self.is_pooled)).map_ok(Row::Postgres).boxed()
             }
+            #[cfg(test)]
+            Link::Scripted(server) => futures::stream::iter(server.ask(&statement.sql)).map(Ok).boxed(),
         };
         Rows { stream, patience: &mut self.patience }
     }
@@ -250,7 +280,25 @@ impl Connection {
                 let query = statement.postgres().persistent(!self.is_pooled);
                 self.patience.wait(link.execute(query)).await?.rows_affected()
             }
+            #[cfg(test)]
+            Link::Scripted(server) => server.ask(&statement.sql).len() as u64,
         })
+    }
+
+    /// Sends several statements in one request. A failure ends them, and comes with the number of those before it.
+    pub async fn execute_all(&mut self, sql: String) -> Result<(), (usize, Failure)> {
+        let mut results = match &mut self.link {
+            Link::MySql(link) => link.execute_many(AssertSqlSafe(sql)).map_ok(drop).boxed(),
+            Link::Postgres(link) => link.execute_many(AssertSqlSafe(sql)).map_ok(drop).boxed(),
+            #[cfg(test)]
+            Link::Scripted(server) => futures::stream::iter(server.ask(&sql)).map(|_| Ok(())).boxed(),
+        };
+
+        let mut done = 0;
+        while self.patience.wait(results.try_next()).await.map_err(|failure| (done, failure))?.is_some() {
+            done += 1;
+        }
+        Ok(())
     }
 
     /// For a statement that has one row.
@@ -294,6 +342,11 @@ impl Connection {
         match &mut self.link {
             Link::MySql(link) => self.patience.wait(link.execute(sql)).await.map(drop),
             Link::Postgres(link) => self.patience.wait(link.execute(sql)).await.map(drop),
+            #[cfg(test)]
+            Link::Scripted(server) => {
+                server.ask(&sql.0);
+                Ok(())
+            }
         }
     }
 

@@ -5,6 +5,7 @@ mod catalog;
 mod connection;
 mod failure;
 mod keyset;
+mod literals;
 mod options;
 mod parameters;
 mod public_key;
@@ -12,6 +13,8 @@ mod query;
 mod ranges;
 #[cfg(test)]
 pub mod recorded;
+#[cfg(test)]
+pub mod scripted;
 mod session;
 mod tunnel;
 mod types;

@@ -38,6 +38,8 @@ impl Connection {
                 let statement = patience.wait(link.prepare(sql)).await?;
                 self.postgres_columns(query, statement.columns()).await
             }
+            #[cfg(test)]
+            (Link::Scripted(_), _) => Err(Failure::other("a script describes no query")),
         }
     }
 

@@ -33,6 +33,13 @@ impl Database {
         }
     }
 
+    #[cfg(test)]
+    pub fn scripted(address: Address, server: super::scripted::Server) -> Self {
+        let patience = Patience { limit: FIRST_PATIENCE, is_exhausted: false };
+        let connection = Connection::new(Link::Scripted(server), &address, patience);
+        Self { connection: Some(connection), ..Self::new(address) }
+    }
+
     pub async fn connection(&mut self) -> Result<&mut Connection, Failure> {
         let connection = match self.connection.take() {
             Some(connection) => connection,
@@ -55,6 +62,8 @@ impl Database {
         let _ = match link {
             Link::MySql(link) => patience.wait(link.close()).await,
             Link::Postgres(link) => patience.wait(link.close()).await,
+            #[cfg(test)]
+            Link::Scripted(_) => Ok(()),
         };
     }
 

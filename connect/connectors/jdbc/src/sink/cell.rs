@@ -132,14 +132,15 @@ impl Encoder {
         Ok(match item {
             Value::Null => "NULL".to_owned(),
             Value::Array(_) => self.text(item, None, SqlType::Array)?,
-            _ => format!(
-                "\"{}\"",
-                self.text(item, None, SqlType::Text)?.replace('\\', "\\\\").replace('"', "\\\"")
-            ),
+            _ => {
+                let mut quoted = String::new();
+                push_item(&mut quoted, &self.text(item, None, SqlType::Text)?);
+                quoted
+            }
         })
     }
 
-    fn json(&self, value: &Value) -> Result<Json, String> {
+    pub fn json(&self, value: &Value) -> Result<Json, String> {
         let text = |value| self.text(value, None, SqlType::Text);
         match value {
             Value::Null => Ok(Json::Null),
@@ -159,6 +160,31 @@ impl Encoder {
     }
 }
 
+/// Appends an array as PostgreSQL reads it.
+pub fn push_array<'a>(out: &mut String, items: impl Iterator<Item = Option<&'a str>>) {
+    out.push('{');
+    for (at, item) in items.enumerate() {
+        out.extend((at > 0).then_some(','));
+        match item {
+            Some(text) => push_item(out, text),
+            None => out.push_str("NULL"),
+        }
+    }
+    out.push('}');
+}
+
+fn push_item(out: &mut String, text: &str) {
+    out.push('"');
+    let mut start = 0;
+    for (at, _) in text.bytes().enumerate().filter(|(_, byte)| matches!(byte, b'"' | b'\\')) {
+        out.push_str(&text[start..at]);
+        out.push('\\');
+        start = at;
+    }
+    out.push_str(&text[start..]);
+    out.push('"');
+}
+
 /// NaN and the infinities stay text.
 fn number(text: String) -> Json {
     text.parse().map_or(Json::String(text), Json::Number)
@@ -173,7 +199,7 @@ fn finite(number: f64) -> Result<Parameter, String> {
 }
 
 /// A record chooses its scale, and so the length of the plain form.
-fn decimal(number: &BigDecimal) -> String {
+pub fn decimal(number: &BigDecimal) -> String {
     if number.fractional_digit_count().abs() <= 1000 { number.to_plain_string() } else { number.to_string() }
 }
 

@@ -46,6 +46,7 @@ pub fn create_table(
 pub fn default_of(encoder: &Encoder, part: &Part) -> Option<String> {
     let is_postgres = encoder.dialect == Dialect::Postgres;
     let target = match fit::field_type(part)? {
+        _ if is_postgres && matches!(part.schema.hint, Some(Meaning::Instant(_))) => SqlType::Instant,
         ColumnType::Timestamp { is_zoned: true, .. } if is_postgres => SqlType::Instant,
         ColumnType::Timestamp { .. } => SqlType::Local,
         ColumnType::Text | ColumnType::Formatted => SqlType::Text,
@@ -54,7 +55,7 @@ pub fn default_of(encoder: &Encoder, part: &Part) -> Option<String> {
 
     let mut value = part.schema.default.clone()?;
     if logical::column_type(encoder.dialect, &part.schema, part.is_key).is_some()
-        && let Some(meaning) = Meaning::of_plain(&part.schema)
+        && let Some(meaning) = Meaning::with_hint(&part.schema)
     {
         value = logical::convert_scalar(&encoder.times, meaning, &value, target).ok()?.unwrap_or(value);
     } else if let Value::Int64(micros) = value

@@ -105,9 +105,10 @@ fn has_digits_after(text: &str, mark: &[char], kept: usize) -> bool {
 }
 
 /// A float counts as its shortest digits.
-fn number_of(value: &Value) -> Option<BigDecimal> {
+pub fn number_of(value: &Value) -> Option<BigDecimal> {
     const LONGEST_TEXT: usize = 1000;
     match value {
+        Value::Int8(number) => Some((*number).into()),
         Value::Int16(number) => Some((*number).into()),
         Value::Int32(number) => Some((*number).into()),
         Value::Int64(number) => Some((*number).into()),

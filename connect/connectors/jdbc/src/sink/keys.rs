@@ -43,7 +43,12 @@ pub const EVOLVE: Key = Key::new(
     "false",
     "Adds, widens and renames columns when the schema changes.",
 );
-pub const BATCH: Key = Key::new("batch.size", COUNT, "3000", "The most rows in one statement.");
+pub const BATCH: Key = Key::new(
+    "batch.size",
+    COUNT,
+    "3000",
+    "The most rows in one statement, and in one transaction unless max.poll.records is set or it is below 500.",
+);
 pub const QUOTE: Key = Key::new(
     "quote.sql.identifiers",
     Type::Choice(&["always", "never"]),

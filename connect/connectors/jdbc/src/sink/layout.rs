@@ -4,14 +4,14 @@ use super::keys;
 use crate::{database::list_names, rest};
 use klamm_connect_api::SinkRecord;
 use klamm_connect_core::{
-    Data, Kind, Schema, SchemaRef, Settings, Value,
+    Data, Field, Kind, Schema, SchemaRef, Settings, Value,
     carried::{Carried, Cause},
     common,
     evolution::{COLUMNS_HEADER, Generation, header_text},
     logical::{Meaning, Unit},
     numbered::{Numbered, ROW_FIELD},
 };
-use std::borrow::Cow;
+use std::{borrow::Cow, sync::Arc};
 use twox_hash::XxHash3_64;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -35,6 +35,8 @@ pub struct Part {
     /// The type in the source's database, if the field does not tell it.
     pub origin: Option<String>,
     pub generation: Generation,
+    /// Its key or value has no schema, so its column decides on the type.
+    pub is_plain: bool,
     place: Place,
 }
 
@@ -42,6 +44,7 @@ impl Part {
     pub fn value<'a>(&self, record: &'a SinkRecord) -> Cow<'a, Value> {
         let field = |data: &'a Data, index: usize| match &data.value {
             Value::Struct(fields) => fields.values.get(index).map(Cow::Borrowed).unwrap_or_default(),
+            Value::Map(members) => member(members, &self.name, index).map(Cow::Borrowed).unwrap_or_default(),
             _ => Cow::default(),
         };
         match self.place {
@@ -80,6 +83,67 @@ impl Part {
     }
 }
 
+/// Most records have their members in the same order, so it is first sought at `usual`.
+fn member<'a>(members: &'a [(Value, Value)], name: &str, usual: usize) -> Option<&'a Value> {
+    let is_named = |(key, _): &&(Value, Value)| matches!(key, Value::String(own) if own == name);
+    members.get(usual).filter(is_named).or_else(|| members.iter().find(is_named)).map(|(_, value)| value)
+}
+
+/// True if the sink writes a key or a value of the record that has no schema.
+pub fn is_plain(settings: &Settings, SinkRecord { record, .. }: &SinkRecord) -> bool {
+    let lacks_schema = |data: &Data| data.schema.is_none() && !data.value.is_null();
+    lacks_schema(&record.value)
+        || (lacks_schema(&record.key) && settings.choice(&keys::PK_MODE) == "record_key")
+}
+
+/// What a key or a value must have in common with another to share its plan.
+pub enum Shape {
+    Schema(SchemaRef),
+    /// The names in an object without a schema.
+    Members(Vec<String>),
+    Null,
+    Scalar,
+}
+
+impl Shape {
+    pub fn of(data: &Data) -> Self {
+        match (&data.schema, &data.value) {
+            (Some(schema), _) => Self::Schema(schema.clone()),
+            (_, Value::Map(members)) => Self::Members(names(members).cloned().collect()),
+            (_, Value::Null) => Self::Null,
+            _ => Self::Scalar,
+        }
+    }
+
+    pub fn fits(&self, data: &Data) -> bool {
+        match (self, &data.schema, &data.value) {
+            (Self::Schema(ours), Some(theirs), _) => Arc::ptr_eq(ours, theirs) || ours == theirs,
+            (Self::Members(names), None, Value::Map(members)) => {
+                names.len() == members.len()
+                    && names.iter().enumerate().all(|(at, name)| member(members, name, at).is_some())
+            }
+            (Self::Null, None, value) => value.is_null(),
+            (Self::Scalar, None, value) => !matches!(value, Value::Null | Value::Map(_)),
+            _ => false,
+        }
+    }
+}
+
+fn names(members: &[(Value, Value)]) -> impl Iterator<Item = &String> {
+    members.iter().filter_map(|(key, _)| if let Value::String(name) = key { Some(name) } else { None })
+}
+
+/// Without a schema, it is a struct with the members of the object, or else a single value. Its types mean nothing.
+fn schema_of(data: &Data) -> SchemaRef {
+    data.schema.clone().unwrap_or_else(|| {
+        let any = Schema::of(Kind::String).optional(true).shared();
+        let Value::Map(members) = &data.value else { return any };
+
+        let fields = names(members).map(|name| Field { name: name.clone(), schema: any.clone() });
+        Schema::of(Kind::Struct(fields.collect())).shared()
+    })
+}
+
 /// The parts of the key come first. A record without a value has only those.
 pub fn parts(settings: &Settings, record: &SinkRecord) -> Result<Vec<Part>, String> {
     let value = &record.record.value;
@@ -93,9 +157,8 @@ pub fn parts(settings: &Settings, record: &SinkRecord) -> Result<Vec<Part>, Stri
         }
         return key_parts(settings, record);
     }
-    let Some(Kind::Struct(fields)) = value.schema.as_ref().map(|schema| &schema.kind) else {
-        return Err(no_struct("value", value));
-    };
+    let schema = schema_of(value);
+    let Kind::Struct(fields) = &schema.kind else { return Err(no_struct("value", value)) };
     let mut parts = key_parts(settings, record)?;
     let wanted = settings.list(&keys::FIELDS);
     for (index, field) in fields.iter().enumerate() {
@@ -108,6 +171,7 @@ pub fn parts(settings: &Settings, record: &SinkRecord) -> Result<Vec<Part>, Stri
                 is_key: false,
                 origin: None,
                 generation: Generation::default(),
+                is_plain: value.schema.is_none(),
                 place: Place::ValueField(index),
             });
         }
@@ -174,6 +238,7 @@ fn part(name: &str, schema: SchemaRef, place: Place) -> Part {
         is_key: true,
         origin: None,
         generation: Generation::default(),
+        is_plain: false,
         place,
     }
 }
@@ -197,16 +262,21 @@ fn chosen_key_parts(settings: &Settings, record: &SinkRecord) -> Result<Vec<Part
     if data.value.is_null() {
         return Err("the record has no key, which pk.mode=record_key needs".to_owned());
     }
-    let schema = data.schema.as_ref().ok_or_else(|| no_struct(what, data))?;
+    let schema = schema_of(data);
+    let part =
+        |name: &str, schema, place| Part { is_plain: data.schema.is_none(), ..part(name, schema, place) };
     let fields = schema.fields();
-    if fields.is_empty() {
+    if fields.is_empty() && (data.schema.is_some() || !matches!(data.value, Value::Map(_))) {
         let [name] = names[..] else {
             return Err(format!("the {what} has no fields, so pk.fields must name one column for it"));
         };
         return Ok(vec![part(name, schema.clone(), Place::Key)]);
     }
-    let names =
+    let names: Vec<&str> =
         if names.is_empty() { fields.iter().map(|field| field.name.as_str()).collect() } else { names };
+    if names.is_empty() {
+        return Err(format!("the {what} has no fields for the primary key"));
+    }
     let find = |name: &str| match schema.position(name) {
         Some(index) => Ok(part(name, fields[index].schema.clone(), place(index))),
         None => {
@@ -218,11 +288,9 @@ fn chosen_key_parts(settings: &Settings, record: &SinkRecord) -> Result<Vec<Part
 }
 
 fn no_struct(what: &str, data: &Data) -> String {
-    let fault = if data.schema.is_some() { "is not a struct" } else { "has no schema" };
+    let fault = if data.schema.is_some() { "a struct" } else { "an object" };
     format!(
-        "the {what} {fault}, so its columns and their types are unknown. Write the topic with Avro, Protobuf or JSON \
-         Schema, or as JSON of the form {{\"schema\": …, \"payload\": …}}, and set {what}.converter to match \
-         (for JsonConverter also {what}.converter.schemas.enable=true). A JSON Schema with a free-form object, a union \
-         or recursion also needs {what}.converter.klamm.untyped.as.json=true."
+        "the {what} is not {fault}, so its columns are unknown. Set {what}.converter to the format of the topic: Avro, \
+         Protobuf, JSON Schema or JSON (for plain JSON also {what}.converter.schemas.enable=false)."
     )
 }

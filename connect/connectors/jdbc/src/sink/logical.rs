@@ -1,4 +1,4 @@
-//! Debezium's logical types. Only a column of their meaning gets a converted value, so a `BIGINT` or a `TEXT` that an
+//! Logical types of Debezium and Avro. Only a column of their meaning gets a converted value, so a `BIGINT` or a `TEXT` that an
 //! earlier connector has created keeps getting the plain one (docs/internals/connect.md).
 
 use crate::{
@@ -14,7 +14,7 @@ use klamm_connect_core::{
 /// Returns `None` if the plain type is the best. A number of nanoseconds stays one, because no column holds them.
 pub fn column_type(dialect: Dialect, schema: &Schema, is_key: bool) -> Option<String> {
     let is_number = schema.kind == Kind::Int64;
-    let (postgres, mysql) = match Meaning::of_plain(schema)? {
+    let (postgres, mysql) = match Meaning::with_hint(schema)? {
         Meaning::Time(Unit::Nanos) | Meaning::LocalTimestamp(Unit::Nanos) | Meaning::Instant(Unit::Nanos)
             if is_number =>
         {

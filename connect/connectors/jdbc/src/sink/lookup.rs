@@ -9,7 +9,7 @@ use super::{
     plan::{Plan, find_column},
     planner::Planner,
     state::is_same_key,
-    statement::{Action, Row, Target},
+    statement::{Action, Limits, MOST_BYTES, Row, Target},
     table::Table,
 };
 use crate::{
@@ -67,7 +67,8 @@ impl Finder<'_> {
         for Group { target, rows, .. } in &groups {
             let mut rows = rows.as_slice();
             while !rows.is_empty() {
-                let (first, rest) = rows.split_at(target.capacity(rows, most));
+                let (first, rest) =
+                    rows.split_at(target.capacity(rows, Limits { rows: most, bytes: MOST_BYTES }));
                 self.compare(connection, target, first, &mut answers).await?;
                 rows = rest;
             }

@@ -2,7 +2,7 @@
 
 use super::{
     statement::{Action, Row},
-    transaction::Run,
+    steps::Run,
 };
 use klamm_connect_api::{Misfit, Rejected, Remarks};
 use std::collections::{BTreeMap, HashSet};
@@ -36,8 +36,9 @@ impl Misfits {
         Self { remarks, gaps: BTreeMap::new() }
     }
 
-    pub fn report(&mut self, run: &Run, rejected: &[Rejected]) {
-        let Run { plan, rows, orphans, .. } = run;
+    /// `orphans` are the sorted positions of the records with an unchanged value that have found no row to keep it.
+    pub fn report(&mut self, run: &Run, orphans: &[usize], rejected: &[Rejected]) {
+        let Run { plan, rows, .. } = run;
         let target = &plan.target;
         if target.columns.is_empty() {
             return;

@@ -15,14 +15,18 @@ mod keys;
 mod layout;
 mod logical;
 mod lookup;
+mod merge;
 mod misfits;
 mod moves;
 mod names;
+mod pipeline;
+mod plain;
 mod plan;
 mod planner;
 mod printed;
 mod state;
 mod statement;
+mod steps;
 mod table;
 mod task;
 #[cfg(test)]
@@ -103,7 +107,12 @@ impl Plugin for Sink {
     async fn start(&self, settings: &Settings, context: &Context) -> Result<Task> {
         let mut address = Address::of(settings).map_err(|problem| Error::Fatal(problem.to_string()))?;
         address.session = mapping::check_sink(settings, context, &address).await?;
-        Ok(Task::Sink(Box::new(task::Task::new(settings.clone(), address, context))))
+        Ok(Task::Sink(Box::new(task::Task::new(
+            settings.clone(),
+            address,
+            &context.connector,
+            &context.remarks,
+        ))))
     }
 
     fn keeps_copies(&self) -> bool {

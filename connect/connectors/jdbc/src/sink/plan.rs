@@ -7,8 +7,8 @@ use super::{
     fit,
     intervals::Intervals,
     keys,
-    layout::Part,
-    logical, moves, printed,
+    layout::{Part, Shape},
+    logical, moves, plain, printed,
     state::TableState,
     statement::{Action, Row, Target},
     table::Table,
@@ -19,7 +19,7 @@ use crate::{
 };
 use klamm_connect_api::{Rejected, SinkRecord, Trace};
 use klamm_connect_core::{
-    DataError, Defaults, Distortion, SchemaRef, Settings, Value,
+    DataError, Defaults, Distortion, Settings, Value,
     carried::{self as header, Carried},
     evolution::{
         COLUMNS_HEADER, ColumnType, DeclaredField, Identity, PATCH_HEADER, Stamp, Target as StatedTarget,
@@ -51,8 +51,8 @@ pub struct Plan {
     defaults: Defaults,
     allows_rounding: bool,
     creates_tables: bool,
-    key_schema: Option<SchemaRef>,
-    value_schema: Option<SchemaRef>,
+    key_shape: Shape,
+    value_shape: Shape,
     stamp_text: Option<String>,
     is_again: Option<bool>,
 }
@@ -77,6 +77,8 @@ struct Binding {
     /// It is an interval, and its column has ISO 8601.
     is_spelled: bool,
     may_widen: bool,
+    /// That of the column, for a plain part.
+    definition: String,
 }
 
 pub fn stamp_text(record: &SinkRecord) -> Option<&str> {
@@ -142,11 +144,20 @@ impl Plan {
             defaults: Defaults::of(settings, false),
             allows_rounding: Distortion::Rounded.is_accepted(settings),
             creates_tables: settings.flag(&keys::CREATE),
-            key_schema: record.record.key.schema.clone(),
-            value_schema: record.record.value.schema.clone(),
+            key_shape: Shape::of(&record.record.key),
+            value_shape: Shape::of(&record.record.value),
             stamp_text: stamp_text(record).map(str::to_owned),
             is_again: is_again(record),
         }
+    }
+
+    /// An upsert that leaves out a NOT NULL column fails even if its row exists, so it must be an update then.
+    pub fn is_partial(&self) -> bool {
+        self.target.action == Action::Upsert && self.replaces_rows && !self.unavailable.is_empty()
+    }
+
+    pub fn is_plain(&self) -> bool {
+        self.bindings.iter().any(|binding| binding.part.is_plain)
     }
 
     pub fn keeps_value(&self, part: &Part) -> bool {
@@ -193,6 +204,7 @@ impl Plan {
                 is_retyped: history.is_retyped(name) || history.is_set_aside(name),
                 is_spelled: intervals.spells(table, column, part),
                 may_widen: history.owns(name),
+                definition: table.definitions.get(&column.name).cloned().unwrap_or_default(),
             });
             self.target.keys += usize::from(part.is_key);
             self.target.conflict.extend(part.is_key.then(|| column.name.clone()));
@@ -219,16 +231,15 @@ impl Plan {
 
     /// For a record of the same topic.
     pub fn fits(&self, record: &SinkRecord) -> bool {
-        let same = |ours: &Option<SchemaRef>, theirs: &Option<SchemaRef>| match (ours, theirs) {
-            (Some(ours), Some(theirs)) => Arc::ptr_eq(ours, theirs) || ours == theirs,
-            _ => ours.is_none() && theirs.is_none(),
-        };
-        let is_left_out = left_out(record);
+        let has_shape = (self.target.action == Action::Delete) == record.record.value.value.is_null()
+            && self.key_shape.fits(&record.record.key)
+            && self.value_shape.fits(&record.record.value);
+        if !has_shape {
+            return false;
+        }
 
-        (self.target.action == Action::Delete) == record.record.value.value.is_null()
-            && same(&self.key_schema, &record.record.key.schema)
-            && same(&self.value_schema, &record.record.value.schema)
-            && self.stamp_text.as_deref() == stamp_text(record)
+        let is_left_out = left_out(record);
+        self.stamp_text.as_deref() == stamp_text(record)
             && self.is_again == is_again(record)
             && self.unavailable.iter().all(&is_left_out)
             && !self.available.iter().any(&is_left_out)
@@ -312,8 +323,11 @@ impl Plan {
         record: &SinkRecord,
         value: &Value,
     ) -> Result<(Parameter, Option<DataError>), DataError> {
-        let Binding { part, narrow_type, is_retyped, is_spelled, .. } = &self.bindings[at];
+        let Binding { part, narrow_type, is_retyped, is_spelled, definition, .. } = &self.bindings[at];
         let column = &self.target.columns[at];
+        if part.is_plain {
+            return plain::Slot { encoder, column, definition }.cell(value, self.allows_rounding);
+        }
 
         let bad = |why: String| DataError(format!("field {}: {why}", part.name));
         let converted = match value {
@@ -348,6 +362,9 @@ pub fn find_column<'a>(table: &'a Table<'_>, name: &str, part: &Part) -> Result<
     found.ok_or_else(|| {
         let names = list_names(table.columns.iter().map(|column| &column.name));
         let hint = match part.is_key {
+            false if part.is_plain => {
+                "(auto.evolve adds none without a schema: add it, or name the other fields in fields.whitelist)"
+            }
             true => {
                 "for the key (if the source has renamed or added it, do the same here and restart the task)"
             }

@@ -1,5 +1,7 @@
 //! Finds the [`Plan`] of each record, and creates or alters its table.
 
+mod schemaless;
+
 use super::{
     carried,
     cell::Encoder,
@@ -10,6 +12,7 @@ use super::{
     keyless, keys,
     layout::{self, Part},
     names::{find_table, fold},
+    plain::Description,
     plan::{Basis, Plan, missing_table, stamp_text},
     state::{TableState, is_same_key},
     statement::{Action, Target},
@@ -19,7 +22,7 @@ use crate::{
     database::{Address, Cause, Connection, Database, Dialect, Failure, Statement, TableName},
     time::now_ms,
 };
-use klamm_connect_api::{Context, DriftKind, Remarks, SinkRecord};
+use klamm_connect_api::{DriftKind, Remarks, SinkRecord};
 use klamm_connect_core::{
     Distortion, Settings, common,
     evolution::{
@@ -32,7 +35,7 @@ use std::{
     sync::Arc,
 };
 
-const PLANS_OF_A_TOPIC: usize = 16;
+const PLANS_OF_A_TOPIC: usize = 64;
 
 pub struct Planner {
     settings: Settings,
@@ -42,6 +45,8 @@ pub struct Planner {
     pub histories: Histories,
     pub intervals: Intervals,
     plans: HashMap<Arc<str>, Vec<Arc<Plan>>>,
+    /// By topic, for its records without a schema. Each set of members has a plan, so these must be cheap to make.
+    descriptions: HashMap<Arc<str>, Description>,
     /// The copies into which this task has written.
     begun: BTreeSet<TableName>,
     /// No record in the tables has a later timestamp.
@@ -70,16 +75,17 @@ fn is_from_table(record: &SinkRecord) -> bool {
 }
 
 impl Planner {
-    pub fn new(settings: Settings, address: Address, context: &Context) -> Self {
+    pub fn new(settings: Settings, address: Address, connector: &str, remarks: &Remarks) -> Self {
         let reviewed_ms = settings.number(&evolution::REVIEWED);
 
         Self {
-            connector: context.connector.clone(),
+            connector: connector.to_owned(),
             address,
-            remarks: context.remarks.clone(),
-            histories: Histories::new(context.connector.clone(), reviewed_ms, context.remarks.clone()),
+            remarks: remarks.clone(),
+            histories: Histories::new(connector.to_owned(), reviewed_ms, remarks.clone()),
             intervals: Intervals::default(),
             plans: HashMap::new(),
+            descriptions: HashMap::new(),
             begun: BTreeSet::new(),
             // What other tasks write is unknown.
             newest_ms: if settings.read(&common::TASKS_MAX) > 1 { i64::MAX } else { now_ms() },
@@ -91,6 +97,7 @@ impl Planner {
 
     pub fn forget_plans(&mut self) {
         self.plans.clear();
+        self.descriptions.clear();
         self.intervals = Intervals::default();
     }
 
@@ -264,6 +271,9 @@ impl Planner {
         }
         let mut parts = layout::parts(&self.settings, record).map_err(bad)?;
         self.name(&parts).iter().try_for_each(|(name, _)| dialect.check_name(name)).map_err(bad)?;
+        if layout::is_plain(&self.settings, record) {
+            return self.prepare_plain(connection, record, &parts).await;
+        }
 
         let (name, columns) = find_table(&self.settings, connection, &record.record.topic).await?;
         crate::mapping::check_sink_key(&self.address, connection, &name, &columns).await?;
@@ -319,7 +329,9 @@ impl Planner {
             self.intervals.survey(&mut table, &named).await?;
             plan.bind(&table, &named, &TableState::default(), &self.intervals)?;
         }
-        self.check_key(table.connection, &mut plan.target).await?;
+        if self.needs_guard(&plan.target) {
+            guard(table.connection.unique_keys(&table.name).await?.as_deref(), &mut plan.target)?;
+        }
         self.notice_empty_copy(table.connection, &table.name, record).await?;
         Ok(plan)
     }
@@ -517,25 +529,25 @@ impl Planner {
 
     /// PostgreSQL refuses an upsert without a unique index on its key. MySQL's names no key, so it adds or overwrites
     /// rows without an error.
-    async fn check_key(&self, connection: &mut Connection, target: &mut Target) -> Result<(), Failure> {
+    fn needs_guard(&self, target: &Target) -> bool {
         let is_exposed = target.dialect == Dialect::MySql && target.action == Action::Upsert;
-        if !is_exposed || target.columns.is_empty() || Distortion::OtherRow.is_accepted(&self.settings) {
-            return Ok(());
-        }
-
-        let key: BTreeSet<String> = target.conflict.iter().cloned().collect();
-        let unique = connection.unique_keys(&target.table).await?;
-        if unique.is_some_and(|all| !all.iter().any(|one| one.is_subset(&key))) {
-            let (table, key) = (&target.table, target.conflict.join(", "));
-            return Err(Failure::other(format!(
-                "{table} has no unique key on ({key}). {}",
-                Distortion::OtherRow.remedy()
-            )));
-        }
-
-        target.is_guarded = true;
-        Ok(())
+        is_exposed && !target.columns.is_empty() && !Distortion::OtherRow.is_accepted(&self.settings)
     }
+}
+
+/// `unique` has the columns of each unique index, unless they are hidden.
+fn guard(unique: Option<&[BTreeSet<String>]>, target: &mut Target) -> Result<(), Failure> {
+    let key: BTreeSet<String> = target.conflict.iter().cloned().collect();
+    if unique.is_some_and(|all| !all.iter().any(|one| one.is_subset(&key))) {
+        let (table, key) = (&target.table, target.conflict.join(", "));
+        return Err(Failure::other(format!(
+            "{table} has no unique key on ({key}). {}",
+            Distortion::OtherRow.remedy()
+        )));
+    }
+
+    target.is_guarded = true;
+    Ok(())
 }
 
 /// The fields whose default is also their value in the rows that are older than their column.

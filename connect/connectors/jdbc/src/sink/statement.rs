@@ -1,15 +1,17 @@
 //! The statements that write many rows at once.
 
 use crate::database::{Column, Dialect, Parameter, Statement, TableName, find_column};
-use std::collections::HashSet;
+use std::{borrow::Borrow, collections::HashSet};
 
 /// MySQL counts the parameters of a statement in 16 bits.
 const MOST_PARAMETERS: usize = 65_535;
 /// Below the smallest default of `max_allowed_packet`.
-const MOST_BYTES: usize = 2 << 20;
+pub const MOST_BYTES: usize = 2 << 20;
+/// With too many conditions, MySQL gives up its index.
+const MOST_CONDITIONS: usize = 512;
 
 /// MySQL has no function that raises an error, but it evaluates this subquery only when it needs its value.
-const RAISE: &str = "(SELECT 1 UNION SELECT 2)";
+pub const RAISE: &str = "(SELECT 1 UNION SELECT 2)";
 pub const GUARD_ERROR: &str = "Subquery returns more than 1 row";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -18,6 +20,8 @@ pub enum Action {
     Upsert,
     Update,
     Delete,
+    /// PostgreSQL checks the values as for an insert, and adds the rows whose key is missing.
+    Offer,
     /// Counts the rows that have the keys.
     Count,
     /// Finds rows by a former key, and sets the rest of their present key where that is NULL and still free.
@@ -39,6 +43,13 @@ pub struct Target {
     pub is_guarded: bool,
 }
 
+/// Of one statement.
+#[derive(Clone, Copy)]
+pub struct Limits {
+    pub rows: usize,
+    pub bytes: usize,
+}
+
 /// The parameters of one record, with its position in the batch.
 pub struct Row {
     pub index: usize,
@@ -50,6 +61,11 @@ impl Row {
     pub fn select(&self, positions: &[usize]) -> Self {
         let cells = positions.iter().map(|at| self.cells[*at].clone()).collect();
         Self { index: self.index, cells }
+    }
+
+    /// The first cells, as PostgreSQL gets them.
+    pub fn key(&self, keys: usize) -> Vec<Option<&str>> {
+        self.cells[..keys].iter().map(text).collect()
     }
 
     /// An upper limit of its bytes in a request.
@@ -82,50 +98,57 @@ impl Target {
     }
 
     /// The number of the first rows that one statement takes.
-    pub fn capacity(&self, rows: &[Row], most: usize) -> usize {
+    pub fn capacity(&self, rows: &[impl Borrow<Row>], limits: Limits) -> usize {
         let mut bytes = 0;
         let fits = |row: &&Row| {
             bytes += row.size();
-            bytes <= MOST_BYTES
+            bytes <= limits.bytes
         };
         // A statement of PostgreSQL can change a row only once, and triggers must see each change.
-        let allows_repeats =
-            self.dialect == Dialect::MySql || matches!(self.action, Action::Insert | Action::Delete);
+        let allows_repeats = self.dialect == Dialect::MySql
+            || matches!(self.action, Action::Insert | Action::Delete | Action::Offer);
         let mut keys = HashSet::new();
-        let distinct = rows.iter().take_while(|&row| {
-            allows_repeats || keys.insert(row.cells[..self.keys].iter().map(text).collect::<Vec<_>>())
-        });
+        let distinct = borrowed(rows).take_while(|&row| allows_repeats || keys.insert(row.key(self.keys)));
+        let most = match (self.dialect, self.action) {
+            (Dialect::MySql, Action::Update | Action::Adopt) => 1,
+            (Dialect::MySql, Action::Delete) => limits.rows.min(MOST_CONDITIONS),
+            _ => limits.rows,
+        };
 
         let count = distinct.take(most).take_while(fits).count().max(1);
-        match (self.dialect, self.action) {
-            (Dialect::Postgres, _) => count,
-            (Dialect::MySql, Action::Update | Action::Adopt) => 1,
+        match self.dialect {
+            Dialect::Postgres => count,
             // Each number of rows is another prepared statement.
-            (Dialect::MySql, _) => 1 << count.min(MOST_PARAMETERS / self.columns.len().max(1)).max(1).ilog2(),
+            Dialect::MySql => 1 << count.min(MOST_PARAMETERS / self.columns.len().max(1)).max(1).ilog2(),
         }
+    }
+
+    pub fn changes_nothing(&self) -> bool {
+        self.columns.is_empty() || (self.action == Action::Update && self.keys == self.columns.len())
     }
 
     /// `None` if the rows change nothing.
-    pub fn statement(&self, rows: &[Row]) -> Option<Statement> {
-        if self.columns.is_empty() || (self.action == Action::Update && self.keys == self.columns.len()) {
-            return None;
-        }
-        Some(match self.dialect {
+    pub fn statement(&self, rows: &[impl Borrow<Row>]) -> Option<Statement> {
+        (!self.changes_nothing()).then(|| match self.dialect {
             Dialect::MySql => self.mysql(rows),
-            Dialect::Postgres => self.postgres(rows),
+            Dialect::Postgres => Statement {
+                sql: self.postgres(|number| format!("${}", number + 1)),
+                parameters: self.arrays(rows),
+            },
         })
     }
 
-    fn mysql(&self, rows: &[Row]) -> Statement {
+    fn mysql(&self, rows: &[impl Borrow<Row>]) -> Statement {
         let (table, names) = (self.table.quoted(self.dialect), self.names());
         let (key, others) = names.split_at(self.keys);
         let tuples = || vec![format!("({})", vec!["?"; names.len()].join(",")); rows.len()].join(",");
         let insert = || format!("INSERT INTO {table} ({}) VALUES {}", names.join(", "), tuples());
         let is_row = || join(key, " AND ", |name| format!("{name} = ?"));
         let mut parameters: Vec<Parameter> =
-            rows.iter().flat_map(|row| row.cells[..names.len()].iter().cloned()).collect();
+            borrowed(rows).flat_map(|row| row.cells[..names.len()].iter().cloned()).collect();
         let sql = match self.action {
             Action::Insert => insert(),
+            Action::Offer => unreachable!("only changes for PostgreSQL are merged"),
             Action::Upsert => {
                 let changed = if others.is_empty() { key } else { others };
                 let assignments = join(changed, ", ", |name| format!("{name} = VALUES({name})"));
@@ -166,12 +189,12 @@ impl Target {
         format!("{first} = IF(IF({is_own_row}, 1, {RAISE}), {first}, NULL), ")
     }
 
-    /// Each column is one array, so one prepared statement serves any number of rows.
-    fn postgres(&self, rows: &[Row]) -> Statement {
+    /// Each column is one array, so one prepared statement serves any number of rows. `array` returns the SQL for it.
+    pub fn postgres(&self, array: impl Fn(usize) -> String) -> String {
         let (table, names) = (self.table.quoted(self.dialect), self.names());
         let numbers: Vec<usize> = (0..names.len()).collect();
         let (key, others) = numbers.split_at(self.keys);
-        let arrays = join(&numbers, ", ", |number| format!("unnest(${}::text[])", number + 1));
+        let arrays = join(&numbers, ", ", |number| format!("unnest({}::text[])", array(*number)));
         let input =
             format!("ROWS FROM ({arrays}) r({})", join(&numbers, ", ", |number| format!("c{number}")));
         let value = |number: &usize| format!("r.c{number}::{}", self.columns[*number].cast);
@@ -184,8 +207,9 @@ impl Target {
             let assignments = join(others, ", ", |number| format!("{} = {}", names[*number], value(number)));
             format!("UPDATE {table} t SET {assignments} FROM {input} WHERE {is_row}")
         };
-        let sql = match self.action {
+        match self.action {
             Action::Insert => insert,
+            Action::Offer => format!("{insert} {conflict} DO NOTHING"),
             Action::Upsert if others.is_empty() => format!("{insert} {conflict} DO NOTHING"),
             Action::Upsert => {
                 let assignments = join(&names[self.keys..], ", ", |name| format!("{name} = EXCLUDED.{name}"));
@@ -209,14 +233,11 @@ impl Target {
                 )
             }
             Action::Delete => format!("DELETE FROM {table} t USING {input} WHERE {is_row}"),
-        };
-
-        Statement { sql, parameters: self.arrays(rows) }
+        }
     }
 
-    pub fn arrays(&self, rows: &[Row]) -> Vec<Parameter> {
-        let column =
-            |number: usize| rows.iter().map(|row| text(&row.cells[number]).map(str::to_owned)).collect();
+    pub fn arrays(&self, rows: &[impl Borrow<Row>]) -> Vec<Parameter> {
+        let column = |number: usize| borrowed(rows).map(|row| text(&row.cells[number])).collect();
         (0..self.columns.len()).map(|number| Parameter::Texts(column(number))).collect()
     }
 
@@ -225,7 +246,11 @@ impl Target {
     }
 }
 
-fn text(cell: &Parameter) -> Option<&str> {
+fn borrowed<R: Borrow<Row>>(rows: &[R]) -> impl Iterator<Item = &Row> {
+    rows.iter().map(R::borrow)
+}
+
+pub fn text(cell: &Parameter) -> Option<&str> {
     if let Parameter::Text(text) = cell { Some(text) } else { None }
 }
 

@@ -1,11 +1,11 @@
 //! A table of the database, and the statements that alter it. Each change can be repeated after a crash.
 
-use super::{definition, layout::Part, statement::join};
+use super::{definition, layout::Part, plain::Description, statement::join};
 use crate::database::{
     Cause, Column, Connection, Dialect, Failure, Keyset, SqlType, Statement, TableName, find_column,
 };
 use klamm_connect_core::evolution::ColumnType;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// All other users of a table queue behind an `ALTER TABLE` that waits. PostgreSQL cancels an autovacuum that is in
 /// the way after one second.
@@ -29,6 +29,8 @@ pub struct Table<'a> {
     self_filling: BTreeSet<String>,
     /// The generated columns, which take no value.
     computed: BTreeSet<String>,
+    /// By column. They are read only for values without a schema.
+    pub definitions: BTreeMap<String, String>,
     /// The statements that the database has refused and that the sink can do without, each with its error.
     pub refused: Vec<(String, String)>,
 }
@@ -44,7 +46,28 @@ impl<'a> Table<'a> {
         if !self_filling.is_empty() {
             computed = read_names(connection, COMPUTED, &name).await?;
         }
-        Ok(Self { connection, name, columns, self_filling, computed, refused: Vec::new() })
+        Ok(Self {
+            connection,
+            name,
+            columns,
+            self_filling,
+            computed,
+            definitions: BTreeMap::new(),
+            refused: Vec::new(),
+        })
+    }
+
+    /// Asks the database nothing, and so cannot be altered.
+    pub fn described(connection: &'a mut Connection, description: &Description) -> Self {
+        Self {
+            connection,
+            name: description.name.clone(),
+            columns: description.columns.clone(),
+            self_filling: BTreeSet::new(),
+            computed: BTreeSet::new(),
+            definitions: description.definitions.clone(),
+            refused: Vec::new(),
+        }
     }
 
     pub fn dialect(&self) -> Dialect {
@@ -252,16 +275,9 @@ impl<'a> Table<'a> {
 
     /// Returns what follows the name of the column. MySQL drops each attribute that a `MODIFY` does not repeat.
     async fn mysql_definition(&mut self, column: &Column) -> Result<String, Failure> {
-        let sql = format!("SHOW CREATE TABLE {}", self.name.quoted(Dialect::MySql));
-        let row = self.connection.row(Statement::new(sql, &[])).await?;
-
-        // The second quotes are those of the SQL mode ANSI_QUOTES.
-        let starts =
-            [Dialect::MySql, Dialect::Postgres].map(|quotes| format!("  {} ", quotes.quote(&column.name)));
-        let found =
-            row.text(1)?.lines().find_map(|line| starts.iter().find_map(|start| line.strip_prefix(start)));
+        let mut all = self.connection.definitions(&self.name, std::slice::from_ref(column)).await?;
         let missing = || Failure::new(Cause::Changed, format!("{} has no column {}", self.name, column.name));
-        Ok(found.ok_or_else(missing)?.trim_end_matches(',').to_owned())
+        all.remove(&column.name).ok_or_else(missing)
     }
 
     async fn alter(&mut self, change: &str) -> Result<(), Failure> {

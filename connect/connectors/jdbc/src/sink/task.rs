@@ -1,7 +1,7 @@
 //! Writes a batch of records.
 //!
 //! 1. Each record gets a plan. Tables are created and altered here, because MySQL commits when it does so.
-//! 2. One transaction writes all rows in their order. So a batch that is repeated after an outage is doubled only if
+//! 2. One transaction writes all rows, as if in their order. So a batch that is repeated after an outage is doubled only if
 //!    the answer to its commit was lost.
 //! 3. The rows that the database refuses are left out ([`transaction`]).
 //! 4. The tables are described again before the commit, and before a record is called bad. A plan that is outdated
@@ -9,6 +9,8 @@
 //!    as they are between this check and the commit.
 
 mod copies;
+#[cfg(test)]
+mod tests;
 
 use super::{
     carried::ALLOW_ZERO_DATES,
@@ -20,12 +22,13 @@ use super::{
     plan::stamp_text,
     planner::Planner,
     statement::Target,
-    transaction::{self, Rejects, Run},
+    steps::Run,
+    transaction::{Rejects, Writer},
 };
 use crate::database::{Address, Cause, Connection, Database, Dialect, Failure};
 use klamm_connect_api::{
-    ClaimStore, Context, Copies, DriftKind, Error, Rejected, Remarks, Result, SinkRecord, SinkTask,
-    Tolerance, async_trait,
+    ClaimStore, Copies, DriftKind, Error, Rejected, Remarks, Result, SinkRecord, SinkTask, Tolerance,
+    async_trait,
 };
 use klamm_connect_core::Settings;
 use std::{
@@ -39,6 +42,7 @@ pub struct Task {
     database: Database,
     encoder: Encoder,
     planner: Planner,
+    writer: Writer,
     misfits: Misfits,
     claims: Claims,
     remarks: Remarks,
@@ -98,13 +102,14 @@ impl SinkTask for Task {
 }
 
 impl Task {
-    pub fn new(settings: Settings, address: Address, context: &Context) -> Self {
+    pub fn new(settings: Settings, address: Address, connector: &str, remarks: &Remarks) -> Self {
         let encoder = Encoder::new(&settings, &address);
         Self {
-            planner: Planner::new(settings.clone(), address.clone(), context),
-            misfits: Misfits::new(context.remarks.clone()),
+            planner: Planner::new(settings.clone(), address.clone(), connector, remarks),
+            writer: Writer::new(&settings),
+            misfits: Misfits::new(remarks.clone()),
             claims: Claims::default(),
-            remarks: context.remarks.clone(),
+            remarks: remarks.clone(),
             locked: None,
             refused: Vec::new(),
             must_recall: settings.flag(&keys::EVOLVE),
@@ -119,6 +124,7 @@ impl Task {
     fn disconnect(&mut self) {
         self.database.disconnect();
         self.planner.forget_plans();
+        self.writer.forget_tables();
         self.claims = Claims::default();
         self.largest_request = None;
         self.locked = None;
@@ -148,20 +154,20 @@ impl Task {
     }
 
     async fn write(&mut self, records: &[SinkRecord]) -> Result<Vec<Rejected>, Failure> {
-        let (runs, rejected) = self.prepare_commit(records, Tolerance::of(&self.settings), None).await?;
+        let (runs, rejects) = self.prepare_commit(records, Tolerance::of(&self.settings), None).await?;
         self.database.connection().await?.commit().await?;
 
-        runs.iter().for_each(|run| self.misfits.report(run, &rejected));
-        Ok(rejected)
+        runs.iter().for_each(|run| self.misfits.report(run, &rejects.orphans, &rejects.rejected));
+        Ok(rejects.rejected)
     }
 
     /// Leaves the transaction open. `opening` is its first statement.
-    async fn prepare_commit(
+    async fn prepare_commit<'a>(
         &mut self,
-        records: &[SinkRecord],
+        records: &'a [SinkRecord],
         tolerance: Tolerance,
         opening: Option<&str>,
-    ) -> Result<(Vec<Run>, Vec<Rejected>), Failure> {
+    ) -> Result<(Vec<Run>, Rejects<'a>), Failure> {
         if self.must_recall {
             self.planner.histories.recall(self.database.connection().await?).await?;
             self.must_recall = false;
@@ -184,11 +190,12 @@ impl Task {
             {
                 outcome?;
                 rejects.rejected.sort_by_key(|rejected| rejected.index);
-                return Ok((runs, rejects.rejected));
+                return Ok((runs, rejects));
             }
 
             connection.roll_back().await?;
             self.planner.forget_plans();
+            self.writer.forget_tables();
         }
     }
 
@@ -200,7 +207,8 @@ impl Task {
         runs: &mut Vec<Run>,
         rejects: &mut Rejects<'_>,
     ) -> Result<(), Failure> {
-        self.encode(records, runs, rejects).await?;
+        let largest = self.prepare_session().await?;
+        self.encode(records, largest, runs, rejects).await?;
         if self.planner.has_altered {
             return Ok(());
         }
@@ -218,7 +226,7 @@ impl Task {
                 }
             }
         }
-        transaction::write(connection, &self.settings, opening, runs, rejects).await?;
+        self.writer.write(connection, opening, largest, runs, rejects).await?;
         for (table, entries) in &claims {
             self.claims.store(connection, table, entries).await?;
         }
@@ -228,10 +236,10 @@ impl Task {
     async fn encode(
         &mut self,
         records: &[SinkRecord],
+        largest: usize,
         runs: &mut Vec<Run>,
         rejects: &mut Rejects<'_>,
     ) -> Result<(), Failure> {
-        let largest = self.prepare_session().await?;
         let connection = self.database.connection().await?;
 
         for (index, record) in records.iter().enumerate() {
@@ -249,7 +257,7 @@ impl Task {
             let row = plan.row(&self.encoder, record, index);
             let moving = row.as_ref().ok().and_then(|row| plan.moving(&self.encoder, record, row));
             if moving.is_some() || !runs.last().is_some_and(|run| Arc::ptr_eq(&run.plan, &plan)) {
-                runs.push(Run { plan, rows: Vec::new(), moving, orphans: Vec::new() });
+                runs.push(Run { plan, rows: Vec::new(), moving });
             }
             let run = runs.last_mut().expect("there is one for the plan");
             match row {

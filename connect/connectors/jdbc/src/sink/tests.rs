@@ -33,7 +33,7 @@ fn logged(parameter: &Parameter) -> String {
         Parameter::Float(number) => number.to_string(),
         Parameter::Decimal(number) => number.to_plain_string(),
         Parameter::Text(text) => text.clone(),
-        Parameter::Texts(texts) => texts[0].clone().unwrap(),
+        Parameter::Texts(texts) => texts.iter().next().flatten().unwrap().to_owned(),
         other => panic!("no case has {other:?}"),
     }
 }

@@ -112,8 +112,10 @@ impl<'a> Consumer<'a> {
         Ok(Self {
             run,
             input: run.worker.clients.input(run, resolved)?,
-            settings: ConsumerSettings::of(
+            settings: ConsumerSettings::of_sink(
                 &run.worker.client_settings(&resolved.settings, clients::CONSUMER),
+                &resolved.settings,
+                resolved.plugin.about().keys,
             ),
             cluster: resolved.context.cluster.clone(),
             deletes_rows: false,

@@ -2,7 +2,7 @@
 
 use crate::{
     database::{Column, Parameter, SqlType, TableName},
-    sink::{plan::stamp_text, statement::Action, transaction::Run},
+    sink::{plan::stamp_text, statement::Action, steps::Run},
 };
 use klamm_connect_api::{SinkRecord, writer_name};
 use klamm_connect_core::evolution::writer_of;

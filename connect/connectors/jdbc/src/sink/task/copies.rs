@@ -115,7 +115,7 @@ impl Copies for Task {
                 format!("SET LOCAL lock_timeout = '5s'; LOCK TABLE {table} IN SHARE ROW EXCLUSIVE MODE")
             });
 
-            (_, self.refused) = self.prepare_commit(&records, Tolerance::ALL, lock.as_deref()).await?;
+            self.refused = self.prepare_commit(&records, Tolerance::ALL, lock.as_deref()).await?.1.rejected;
             self.locked = Some(copy);
             Ok(())
         };
