@@ -25,10 +25,11 @@ COLUMNS = "id int primary key, n int, step varchar(20)"
 class Case:
     """A table for the sink, and one for single statements. TABLE stands for either in `setup`."""
 
-    def __init__(self, columns=COLUMNS, setup=(), mode="upsert", is_watched=False, is_clean=True, deletes=0.12, **makers):
-        """A clean case has no record that needs a statement of its own. `makers` choose `key`, `n` and `text`."""
+    def __init__(self, columns=COLUMNS, setup=(), mode="upsert", is_watched=False, is_clean=True, **makers):
+        """A clean case has no record that needs a statement of its own. `makers` shape the random changes."""
         self.columns, self.setup, self.mode = columns, setup, mode
-        self.is_watched, self.is_clean, self.deletes = is_watched, is_clean, deletes
+        self.is_watched, self.is_clean = is_watched, is_clean
+        self.deletes = makers.get("deletes", 0.12)
         self.text = makers.get("text", lambda pick: pick.choice(TEXTS))
         self.n = makers.get("n", lambda pick, offset: offset)
         self.key = makers.get("key", lambda pick, id: id)

@@ -11,11 +11,11 @@ use std::collections::{BTreeMap, BTreeSet};
 /// the way after one second.
 const LOCK_TIMEOUT_SECONDS: u32 = 2;
 
-/// Ends with the schema and the table.
+/// Ends with the schema and the table. Only a trigger that precedes an insert can give a new row a value.
 const SELF_FILLING: &str = "SELECT CONCAT(column_name) FROM information_schema.columns c \
     WHERE (column_default IS NOT NULL OR generation_expression <> '' OR EXISTS (SELECT 1 \
     FROM information_schema.triggers WHERE event_object_schema = c.table_schema \
-    AND event_object_table = c.table_name)) AND";
+    AND event_object_table = c.table_name AND event_manipulation = 'INSERT' AND action_timing <> 'AFTER')) AND";
 
 const COMPUTED: &str =
     "SELECT CONCAT(column_name) FROM information_schema.columns WHERE generation_expression <> '' AND";
