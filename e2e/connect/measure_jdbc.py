@@ -95,7 +95,8 @@ def fill(cluster: Cluster, topic: str, stream: str, size: int) -> dict[int, int]
 
 def create_table(database: servers.Database, size: int, has_trigger: bool) -> str:
     table = f"orders{next(TABLE_NUMBERS)}"
-    database.query(f"create table {table} ({', '.join(f'{name} {kinds[0]}' for name, kinds in COLUMNS.items())})")
+    columns = ", ".join(f"{name} {kinds[0]}" for name, kinds in COLUMNS.items())
+    database.query(f"create table {table} ({columns}) {'' if database.kind == 'postgres' else 'character set utf8mb4'}")
     database.query(f"insert into {table} (id, version) select n, -1 from {numbers(database, 0, size)}")
 
     trigger = f"create trigger {table}_seen before update on {table} for each row"
