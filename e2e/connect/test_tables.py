@@ -201,6 +201,29 @@ def test_columns_come_from_the_registry(tmp_path, cluster):
             assert columns(read(location), "id", "day", "amount", "tags") == wanted
 
 
+def test_microseconds_stay_a_timestamp_through_a_transform(tmp_path, cluster):
+    from confluent_kafka.schema_registry import SchemaRegistryClient
+    from confluent_kafka.schema_registry.avro import AvroSerializer
+    from confluent_kafka.serialization import SerializationContext
+
+    micros = {"type": "long", "logicalType": "timestamp-micros"}
+    fields = [{"name": "at", "type": ["null", micros]}, {"name": "secret", "type": "string"}]
+    schema = json.dumps({"type": "record", "name": "Visit", "fields": fields})
+    encode = AvroSerializer(SchemaRegistryClient({"url": cluster.registry}), schema)
+    at = datetime.datetime(2026, 3, 1, 10, 0, 0, 123, datetime.UTC)
+    cluster.create_topic("visits")
+    cluster.produce("visits", [encode({"at": at, "secret": "x"}, SerializationContext("visits", "value"))])
+
+    connector = sink("visits", tmp_path / "lake", transforms="drop", transforms_drop_exclude="secret")
+    connector["transforms.drop.type"] = "org.apache.kafka.connect.transforms.ReplaceField$Value"
+    connector["value.converter"] = "io.confluent.connect.avro.AvroConverter"
+    connector["value.converter.schema.registry.url"] = cluster.registry
+    worker = Worker(tmp_path / "worker", cluster, [connector]).start()
+
+    [row] = iceberg_table(wait_for(worker, connector, rows=1)["location"]).scan().to_arrow().to_pylist()
+    assert row["at"] == at and "secret" not in row
+
+
 def test_gaps_new_topics_and_aborted_records(tmp_path, cluster):
     cluster.create_topic("events")
     producer = Producer(cluster.client_settings() | {"transactional.id": "t"})

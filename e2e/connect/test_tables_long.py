@@ -25,6 +25,7 @@ def test_no_row_is_lost_or_doubled_by_kills(tmp_path):
     cluster.create_topic("events", 4, {"min.insync.replicas": 2})
     kinds = [(name, "append") for name in READERS] + [("Iceberg", "upsert"), ("Delta", "upsert")]
     settings = {"table_commit_interval_ms": 500, "table_snapshot_retention_ms": 5000}
+    settings |= {"table_partition_by": "_kafka_partition"}
     sinks = [sink("events", tmp_path / f / m, f, table_mode=m, name=f"{f}-{m}", **settings) for f, m in kinds]
     sessions = {"consumer.session.timeout.ms": 6000, "consumer.heartbeat.interval.ms": 1000}
     worker = Worker(tmp_path / "worker", cluster, sinks, sessions).start()

@@ -55,7 +55,7 @@ impl MemoryBudget {
     }
 
     /// Waits for the memory of a short piece of work, such as writing a file. Work that needs more than there is runs
-    /// alone. A task holds one reservation at a time.
+    /// alone. Work that holds a reservation must not wait for another.
     pub async fn reserve(&self, bytes: usize) -> Reservation {
         let count = u32::try_from(bytes.min(self.work_bytes) / PERMIT_BYTES).unwrap_or(u32::MAX);
         let permits = self.work.clone().acquire_many_owned(count).await;

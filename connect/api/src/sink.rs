@@ -3,7 +3,7 @@
 use crate::{Bookmark, Copies, LogId, Logs, Result, Starts, Stored, Trace};
 use async_trait::async_trait;
 use klamm_connect_core::{DataError, Record, evolution::LogPosition};
-use std::{collections::BTreeMap, sync::Arc};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 /// The metadata of a commit is `klamm:TOPIC_ID:CLUSTER_ID`, in a restored topic after `@GENERATION`. It can begin with
 /// another word, such as `typed`.
@@ -95,6 +95,12 @@ pub trait SinkTask: Send {
 
     /// The records of each partition arrive in order. While none arrive, the worker calls it each second with none.
     async fn put(&mut self, records: &[SinkRecord]) -> Result<Vec<Rejected>>;
+
+    /// The time for which the worker may leave new records unread after a `put` without any. A task that collects its
+    /// records anyway then costs less while it is idle.
+    fn idle_pause(&self) -> Duration {
+        Duration::ZERO
+    }
 
     /// Returns the cause for each record of the last `put` that the task has skipped or set aside itself, whatever
     /// `errors.tolerance` says. The worker counts them as rejected.

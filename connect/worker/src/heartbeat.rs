@@ -22,6 +22,8 @@ pub enum Standing {
 /// The heartbeats of one generation. They end when it is dropped.
 pub struct Heartbeat {
     pub standing: watch::Receiver<Standing>,
+    /// A longer interval, while the member rests.
+    slower: watch::Sender<Duration>,
     task: JoinHandle<()>,
 }
 
@@ -34,11 +36,13 @@ impl Heartbeat {
         confirm: impl Fn(Instant) + Send + 'static,
     ) -> Self {
         let (sender, standing) = watch::channel(Standing::Member);
+        let (slower, slowed) = watch::channel(Duration::ZERO);
         let task = tokio::spawn(async move {
             let (interval, patience) = (interval.min(session / 3), session / 2);
             let mut pause = interval;
             loop {
-                sleep(std::mem::replace(&mut pause, interval)).await;
+                sleep(pause).await;
+                pause = interval.max(*slowed.borrow()).min(session / 3);
                 let sent = Instant::now();
                 match timeout(patience, member.heartbeat()).await {
                     Ok(Ok(())) => confirm(sent),
@@ -61,7 +65,14 @@ impl Heartbeat {
                 }
             }
         });
-        Self { standing, task }
+        Self { standing, slower, task }
+    }
+
+    /// Waits for `pause`, or until the member must act. Meanwhile the heartbeats may be `interval` apart.
+    pub async fn rest(&mut self, pause: Duration, interval: Duration) {
+        self.slower.send_replace(interval);
+        let _ = timeout(pause, self.standing.wait_for(|standing| *standing != Standing::Member)).await;
+        self.slower.send_replace(Duration::ZERO);
     }
 }
 

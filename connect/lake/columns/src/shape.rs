@@ -38,7 +38,7 @@ impl Shape {
         if let Some(Logical::Decimal { scale }) = schema.logical() {
             return Self::Decimal { precision: schema.precision(), scale };
         }
-        match Meaning::of(schema) {
+        match Meaning::of(schema).or_else(|| Meaning::with_hint(schema)) {
             // No number is a month, so all intervals are text.
             Some(meaning @ Meaning::Duration(Unit::Micros)) => {
                 return Self::Temporal(meaning, Primitive::String);

@@ -10,4 +10,6 @@ mod upkeep;
 pub use order::Stamp;
 pub use owner::{Admission, Applicant, Descent, Owner, Refusal};
 pub use progress::{Bounds, Progress, Verdict};
-pub use upkeep::{Candidate, FILE_BYTES, Retention, expired, merge};
+pub use upkeep::{
+    COLD_VERSIONS, Candidate, FILE_BYTES, HOT_FILE_BYTES, Retention, cold_ranges, expired, merge,
+};

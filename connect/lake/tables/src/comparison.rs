@@ -9,9 +9,9 @@
 use crate::{
     changes::{read_rest, read_stored},
     error::Result,
-    files::Input,
     formats::Positions,
-    keys::{Digest, Entry, Payload, SpillMap, digest, reading_bytes},
+    keys::{Digest, Entry, Payload, SpillMap, digest},
+    reading::{Columns, Part, read_files},
     records::KafkaColumns,
     rows::{Compared, KEY, REST, Sealed, Typed, cells, escape},
     table::Table,
@@ -151,29 +151,23 @@ impl Comparison {
         }
 
         let wanted: HashSet<_> = places.iter().flat_map(Positions::keys).collect();
-        for file in &table.state().files {
-            if !wanted.contains(&file.name) || self.files.contains_key(&file.name) {
-                continue;
+        let mut files = table.state().files.clone();
+        files.retain(|file| wanted.contains(&file.name) && !self.files.contains_key(&file.name));
+        let first_number = self.files.len() as u32;
+        self.files.extend(files.iter().map(|file| file.name.clone()).zip(first_number..));
+
+        let mut visit = |Part { file, first, batch }| {
+            let number = first_number + file as u32;
+            let batch = table.conform(batch, &files[file].partition, &schema, None)?;
+
+            let (cells, mut entries) = (Cells::new(&batch, compared)?, Vec::new());
+            for (at, row) in (0..batch.num_rows()).zip(first..) {
+                let hash = cells.hash(at, number, row.into())?;
+                entries.push((hash, Entry { file: number, row, payload: Payload::Alias(hash) }));
             }
-
-            let number = self.files.len() as u32;
-            self.files.insert(file.name.clone(), number);
-            let _memory = table.memory.reserve(reading_bytes(file)).await;
-            let mut input = Input::for_rewrite(&*table.format, file).await?;
-            let mut rows = 0_u32..;
-
-            while let Some(batch) = input.next().await? {
-                let batch = table.conform(batch, &file.partition, &schema, None)?;
-
-                let (cells, mut entries) = (Cells::new(&batch, compared)?, Vec::new());
-                for (at, row) in (0..batch.num_rows()).zip(&mut rows) {
-                    let hash = cells.hash(at, number, row.into())?;
-                    entries.push((hash, Entry { file: number, row, payload: Payload::Alias(hash) }));
-                }
-                self.hashes.extend(entries)?;
-                tokio::task::yield_now().await;
-            }
-        }
+            self.hashes.extend(entries)
+        };
+        read_files(&*table.format, &files, Columns::All, &mut visit).await?;
 
         let live: HashSet<_> =
             table.state().files.iter().filter_map(|file| self.files.get(&file.name)).collect();

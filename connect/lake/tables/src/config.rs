@@ -347,6 +347,7 @@ impl Config {
         Some(
             Store::new(objects.clone(), &format!("tables/{name}/"))
                 .moved(self.may_be_moved)
+                .with_memory(&self.memory)
                 .with_storage(self.storage.clone()),
         )
     }
@@ -368,23 +369,26 @@ impl Config {
             loaded = catalog.load(None).await?;
         }
         let Some(loaded) = loaded else { return Ok(None) };
-        let store = catalog.store(&loaded).await?;
+        let store = catalog.store(&loaded).await?.with_memory(&self.memory);
         Ok(Some(Box::new(Iceberg::new(catalog, loaded, store, self)?)))
     }
 
     /// Two formats in one folder would delete each other's files.
     pub async fn refuse_other_formats(&self, store: &Store) -> Result<()> {
-        for (dialect, folder) in
-            [(Dialect::Iceberg, "metadata"), (Dialect::Delta, "_delta_log"), (Dialect::Hudi, ".hoodie")]
-        {
-            if dialect != self.dialect && !store.list(folder).await?.is_empty() {
-                let location = store.location();
-                return Err(Failure::Fatal(format!(
-                    "{location} has a table in the format {dialect:?}: delete it, or set table.name"
-                )));
+        let mut others =
+            vec![(Dialect::Iceberg, "metadata"), (Dialect::Delta, "_delta_log"), (Dialect::Hudi, ".hoodie")];
+        others.retain(|(dialect, _)| *dialect != self.dialect);
+
+        let refuse = |(dialect, folder): (Dialect, &'static str)| async move {
+            if store.list(folder).await?.is_empty() {
+                return Ok(());
             }
-        }
-        Ok(())
+            let location = store.location();
+            Err(Failure::Fatal(format!(
+                "{location} has a table in the format {dialect:?}: delete it, or set table.name"
+            )))
+        };
+        store.overlap(others, |_| 0, refuse).await.map(drop)
     }
 
     pub async fn table(&self, name: &str, terms: Vec<Term>) -> Result<Table> {

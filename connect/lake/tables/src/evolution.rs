@@ -12,7 +12,7 @@ use crate::{
     table::Table,
 };
 use arrow_array::RecordBatch;
-use klamm_connect_api::{Damage, DriftKind, Remarks};
+use klamm_connect_api::{DriftKind, Remarks};
 use klamm_connect_core::{
     evolution::{Finding, History},
     nearest,
@@ -34,22 +34,15 @@ pub struct Evolution {
 }
 
 impl Evolution {
-    pub fn count(&self, misfits: &Misfits) {
+    /// Returns what it has counted.
+    pub fn count(&self, misfits: &Misfits) -> Counts {
+        let mut counts = Counts::new();
         for ((misfit, path), values) in misfits {
-            self.remarks.count_misfits(
-                *misfit,
-                format!("{}.{path}", self.table).trim_end_matches('.'),
-                *values,
-            );
+            let field = format!("{}.{path}", self.table).trim_end_matches('.').to_owned();
+            self.remarks.count_misfits(*misfit, &field, *values);
+            counts.push((misfit.cause.to_owned(), field, *values));
         }
-    }
-
-    pub fn counted_since(&self, before: &Damage) -> Counts {
-        let added = self.remarks.read().damage.misfits.into_iter().map(|(key, values)| {
-            let earlier = before.misfits.get(&key).copied().unwrap_or(0);
-            (key.0, key.1, values.saturating_sub(earlier))
-        });
-        added.collect()
+        counts
     }
 
     /// For a file that an earlier attempt has converted.
@@ -184,14 +177,25 @@ impl Table {
         schema: &arrow_schema::SchemaRef,
         migration: Option<&Migration>,
     ) -> Result<RecordBatch> {
+        let (batch, misfits) = self.convert(batch, partition, schema, migration)?;
+        self.evolution.count(&misfits);
+        Ok(batch)
+    }
+
+    /// Like [`Table::conform`], but leaves it to the caller to count the misfits.
+    pub fn convert(
+        &self,
+        batch: RecordBatch,
+        partition: &Partition,
+        schema: &arrow_schema::SchemaRef,
+        migration: Option<&Migration>,
+    ) -> Result<(RecordBatch, Misfits)> {
         let migration = migration.filter(|migration| !migration.is_applied_to(&batch));
         let stored = migration.map_or(schema, |migration| &migration.stored);
         let batch = conform(self.format.dialect(), batch, partition, stored)?;
-        let Some(migration) = migration else { return Ok(batch) };
+        let Some(migration) = migration else { return Ok((batch, Misfits::new())) };
 
-        let (batch, misfits) = migration.apply(batch, schema, &self.evolution.rules)?;
-        self.evolution.count(&misfits);
-        Ok(batch)
+        migration.apply(batch, schema, &self.evolution.rules)
     }
 }
 

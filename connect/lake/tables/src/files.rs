@@ -40,6 +40,8 @@ use std::{ops::Range, sync::Arc};
 const ROW_GROUP_BYTES: usize = 8 << 20;
 const BATCH_BYTES: i64 = 4 << 20;
 const BATCH_ROWS: i64 = 1024;
+/// One request reads a file up to this size, because a second would take longer than the columns that nobody wants.
+const SMALL_BYTES: u64 = 256 << 10;
 const IN_MEMORY: &str = "memory:/file";
 
 /// A file in memory, until it is complete.
@@ -103,9 +105,20 @@ struct Ranges {
     store: Store,
     key: String,
     size: u64,
+    /// All of a file that one request has read.
+    whole: Option<Bytes>,
 }
 
 impl Ranges {
+    /// Reads a file of up to `most_bytes` at once.
+    async fn open(store: &Store, key: &str, size: u64, most_bytes: u64) -> Result<Self> {
+        let mut ranges = Self { store: store.clone(), key: key.to_owned(), size, whole: None };
+        if (1..=most_bytes).contains(&size) {
+            ranges.whole = Some(ranges.get_bytes(0..size).await?);
+        }
+        Ok(ranges)
+    }
+
     async fn describe(&mut self, name_mapping: &Value) -> Result<ArrowReaderMetadata> {
         let options = ArrowReaderOptions::new().with_skip_arrow_metadata(true);
         let plain = ArrowReaderMetadata::load_async(self, options.clone()).await?;
@@ -121,7 +134,14 @@ impl Ranges {
 impl AsyncFileReader for Ranges {
     fn get_bytes(&mut self, range: Range<u64>) -> BoxFuture<'_, Result<Bytes, ParquetError>> {
         let failed = |failure: Failure| ParquetError::External(Box::new(failure));
-        Box::pin(async move { self.store.read(&self.key, Some(range)).await.map_err(failed) })
+        Box::pin(async move {
+            match &self.whole {
+                Some(whole) if range.start <= range.end && range.end <= whole.len() as u64 => {
+                    Ok(whole.slice(range.start as usize..range.end as usize))
+                }
+                _ => self.store.read(&self.key, Some(range)).await.map_err(failed),
+            }
+        })
     }
 
     /// The columns of a row group are neighbours, so one request reads them.
@@ -152,7 +172,7 @@ impl AsyncFileReader for Ranges {
 }
 
 pub async fn footer(store: &Store, file: &File) -> Result<Arc<ParquetMetaData>> {
-    Ok(Ranges { store: store.clone(), key: file.key.clone(), size: file.bytes }.get_metadata(None).await?)
+    Ok(Ranges::open(store, &file.key, file.bytes, 0).await?.get_metadata(None).await?)
 }
 
 /// Compression and dictionaries can hide gigabytes in a small file, so a batch of large rows has few of them.
@@ -173,7 +193,7 @@ pub struct Input {
 impl Input {
     /// `wants` gets the path of each leaf column.
     pub async fn open(store: &Store, key: &str, size: u64, wants: fn(&[String]) -> bool) -> Result<Self> {
-        let mut ranges = Ranges { store: store.clone(), key: key.to_owned(), size };
+        let mut ranges = Ranges::open(store, key, size, SMALL_BYTES).await?;
         let footer = ranges.describe(&Value::Null).await?;
 
         Self::new(ranges, footer, wants)
@@ -182,7 +202,7 @@ impl Input {
     /// Opens a data file whose rows are written again. Any engine may have written it.
     pub async fn for_rewrite(format: &dyn Format, file: &File) -> Result<Self> {
         let projection = format.projection(file)?;
-        let mut ranges = Ranges { store: format.store().clone(), key: file.key.clone(), size: file.bytes };
+        let mut ranges = Ranges::open(format.store(), &file.key, file.bytes, ROW_GROUP_BYTES as u64).await?;
         let footer = ranges.describe(&projection.name_mapping).await?;
 
         let rewrite = Rewrite::new(file, &footer, &projection)?;

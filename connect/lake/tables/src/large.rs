@@ -6,7 +6,7 @@
 use crate::{
     error::Result,
     files,
-    formats::Format,
+    formats::{File, Format},
     rows::{Dialect, is_large},
 };
 use iceberg::spec::{Schema, Type};
@@ -15,7 +15,13 @@ use parquet::{
     file::{metadata::ColumnChunkMetaData, statistics::Statistics},
     schema::types::ColumnDescPtr,
 };
-use std::collections::{HashMap, HashSet};
+use std::{
+    collections::{HashMap, HashSet},
+    sync::Arc,
+};
+
+/// The memory of a footer with a thousand columns in a few row groups.
+const FOOTER_BYTES: usize = 2 << 20;
 
 /// The large columns by the key of their file. Files never change, so each is read once.
 #[derive(Default)]
@@ -24,21 +30,19 @@ pub struct LargeColumns(HashMap<String, Vec<ColumnDescPtr>>);
 impl LargeColumns {
     /// Returns the ids that the columns have in the current version.
     pub async fn find(&mut self, format: &dyn Format) -> Result<HashSet<i32>> {
-        let (state, mut known) = (format.state(), std::mem::take(&mut self.0));
-        for file in &state.files {
-            let columns = match known.remove(&file.key) {
-                Some(columns) => columns,
-                None => {
-                    let footer = files::footer(format.store(), file).await?;
-                    let chunks = footer.row_groups().iter().flat_map(|group| group.columns());
-                    chunks
-                        .filter(|chunk| may_be_large(chunk))
-                        .map(ColumnChunkMetaData::column_descr_ptr)
-                        .collect()
-                }
-            };
-            self.0.insert(file.key.clone(), columns);
-        }
+        let state = format.state();
+        let live: HashSet<&String> = state.files.iter().map(|file| &file.key).collect();
+        self.0.retain(|key, _| live.contains(key));
+
+        let read = |file: Arc<File>| async move {
+            let footer = files::footer(format.store(), &file).await?;
+            let chunks = footer.row_groups().iter().flat_map(|group| group.columns());
+            let large = chunks.filter(|chunk| may_be_large(chunk)).map(ColumnChunkMetaData::column_descr_ptr);
+            Ok((file.key.clone(), large.collect()))
+        };
+        let new = state.files.iter().filter(|file| !self.0.contains_key(&file.key)).cloned().collect();
+        self.0.extend(format.store().overlap(new, |_| FOOTER_BYTES, read).await?);
+
         Ok(self
             .0
             .values()

@@ -5,12 +5,16 @@ use crate::{
     formats::Partition,
     rows::{Dialect, OWN, REST},
 };
-use arrow_array::{RecordBatch, StringArray};
+use arrow_array::{RecordBatch, StringArray, UInt32Array};
+use arrow_select::take::take_record_batch;
 use iceberg::{
-    arrow::RecordBatchPartitionSplitter,
-    spec::{PartitionSpec, PrimitiveType, Schema, SchemaRef, Transform, Type, UnboundPartitionSpec},
+    arrow::{PartitionValueCalculator, arrow_struct_to_literal},
+    spec::{
+        Literal, PartitionSpec, PrimitiveType, Schema, SchemaRef, Struct, Transform, Type,
+        UnboundPartitionSpec,
+    },
 };
-use std::{fmt, sync::Arc};
+use std::{collections::HashMap, fmt, sync::Arc};
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct Term {
@@ -208,9 +212,20 @@ pub fn split(
         return Ok(vec![(Partition { spec_id, ..Partition::default() }, batch)]);
     }
     let types = spec.partition_type(schema)?;
-    let splitter =
-        RecordBatchPartitionSplitter::try_new_with_computed_values(schema.clone(), Arc::new(spec.clone()))?;
-    let describe = |values: &iceberg::spec::Struct| {
+    let values = PartitionValueCalculator::try_new(spec, schema)?.calculate(&batch)?;
+
+    // The splitter of the crate iceberg passes over all rows for each partition.
+    let mut groups: HashMap<Struct, Vec<u32>> = HashMap::new();
+    for (values, row) in arrow_struct_to_literal(&values, &types)?.into_iter().zip(0..) {
+        let Some(Literal::Struct(values)) = values else {
+            return Err(Failure::Unexpected("the partition of a row is not a struct".to_owned()));
+        };
+        groups.entry(values).or_default().push(row);
+    }
+    let mut groups = Vec::from_iter(groups);
+    groups.sort_unstable_by_key(|(_, rows)| rows[0]);
+
+    let describe = |values: &Struct| {
         let texts =
             spec.fields().iter().zip(types.fields()).zip(values.iter()).map(|((field, kind), value)| {
                 let text = value.map(|value| field.transform.to_human_string(&kind.field_type, Some(value)));
@@ -218,7 +233,10 @@ pub fn split(
             });
         Partition { spec_id, values: values.clone(), texts: texts.collect() }
     };
-    Ok(splitter.split(&batch)?.into_iter().map(|(key, rows)| (describe(key.data()), rows)).collect())
+    let take = |(values, rows): (Struct, Vec<u32>)| {
+        Ok((describe(&values), take_record_batch(&batch, &UInt32Array::from(rows))?))
+    };
+    groups.into_iter().map(take).collect()
 }
 
 /// Sets the partition columns of Delta and Hudi, which files of other programs may lack.

@@ -5,7 +5,7 @@ use crate::config;
 use klamm_connect_api::{Context, Error, Rejected, Result, SinkRecord, SinkTask, async_trait};
 use klamm_connect_core::{
     Problem, Properties, Settings,
-    common::{DEAD_LETTER_TOPIC, TOPICS, TOPICS_REGEX},
+    common::{DEAD_LETTER_TOPIC, TOPICS, TOPICS_REGEX, TRANSFORMS},
     pattern::Pattern,
 };
 use std::time::Duration;
@@ -57,6 +57,7 @@ pub fn shared(settings: &Settings) -> Settings {
 
 pub fn check(settings: &Settings) -> Vec<Problem> {
     let mut problems = config::check(&shared(settings));
+    problems.extend(check_routers(settings));
 
     for name in ["table.name", "table.column.types", "table.column.renames"] {
         if is_used(settings) && settings.0.get(name).is_some_and(|value| !value.trim().is_empty()) {
@@ -81,6 +82,24 @@ pub fn check(settings: &Settings) -> Vec<Problem> {
         problems.extend(own.map(|problem| Problem { key, ..problem }));
     }
     problems
+}
+
+/// A table is opened before its first record, and has one topic, so no transform can name it.
+fn check_routers(settings: &Settings) -> Vec<Problem> {
+    if settings.0.keys().any(|key| key.ends_with("table.name")) {
+        return Vec::new();
+    }
+
+    let name =
+        if is_used(settings) { format!("{OVERRIDE}TOPIC.table.name") } else { "table.name".to_owned() };
+    let is_router = |key: &String| {
+        let class = settings.0.get(key).map_or("", |class| class.trim());
+        class.ends_with("Router") && !class.ends_with("EventRouter")
+    };
+    let keys = settings.list(&TRANSFORMS).into_iter().map(|alias| format!("transforms.{alias}.type"));
+    let message = format!("does not rename the table, which has the name of its topic: set {name}");
+
+    keys.filter(is_router).map(|key| Problem::warning(key, message.clone())).collect()
 }
 
 fn pattern(settings: &Settings) -> Result<Pattern, Problem> {
@@ -141,5 +160,26 @@ impl Idle {
 impl SinkTask for Idle {
     async fn put(&mut self, _: &[SinkRecord]) -> Result<Vec<Rejected>> {
         Ok(Vec::new())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_router_gets_a_warning_unless_the_table_has_a_name() {
+        let mut settings = Settings::from([
+            ("topics", "db.orders"),
+            ("table.bucket.url", "/lake"),
+            ("transforms", "drop,route"),
+            ("transforms.drop.type", "org.apache.kafka.connect.transforms.ReplaceField$Value"),
+            ("transforms.route.type", "org.apache.kafka.connect.transforms.RegexRouter"),
+        ]);
+        let message = "does not rename the table, which has the name of its topic: set table.name";
+        assert_eq!(check(&settings), [Problem::warning("transforms.route.type", message)]);
+
+        settings.0.insert("table.name".to_owned(), "orders".to_owned());
+        assert_eq!(check(&settings), []);
     }
 }

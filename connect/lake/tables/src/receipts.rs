@@ -10,8 +10,9 @@ use crate::{
     evolution::Counts,
     formats::{File, NewFile, Positions, iceberg::copy_description},
     keys::digest,
+    output::{Group, Work},
     rows::Memo,
-    table::{Table, Work},
+    table::Table,
     texts,
 };
 use bytes::Bytes;
@@ -20,7 +21,6 @@ use iceberg::spec::{
     serialize_data_file_to_json,
 };
 use serde::{Deserialize, Serialize};
-use std::sync::Arc;
 
 /// What all files of one rewrite have in common.
 pub struct Receipts(String);
@@ -44,24 +44,15 @@ impl Receipts {
     }
 
     /// Like [`Table::write`] for one file, unless an earlier attempt has done that.
-    pub async fn convert(
-        &self,
-        table: &Table,
-        work: &Work<'_>,
-        source: &Arc<File>,
-        deleted: &Positions,
-    ) -> Result<Vec<NewFile>> {
-        let key = self.key(table, source, deleted);
+    pub async fn convert(&self, table: &Table, work: &Work<'_>, group: Group) -> Result<Vec<NewFile>> {
+        let source = &group.sources[0];
+        let key = self.key(table, source, work.deleted);
         if let Some((copies, misfits)) = find(table, &key, source, work.schema).await? {
             table.evolution.count_again(&misfits);
             return Ok(copies);
         }
 
-        let before = table.evolution.remarks.read().damage;
-        let copies =
-            table.write(work, &source.partition, std::slice::from_ref(source), deleted, None).await?;
-        let mut misfits = table.evolution.counted_since(&before);
-
+        let (copies, mut misfits) = table.write(work, group).await?;
         let entries = copies.iter().map(|copy| encode(copy, std::mem::take(&mut misfits)));
         let entries: Vec<String> = entries.collect::<Result<_>>()?;
         texts::write(table.format.store(), &key, &entries).await?;

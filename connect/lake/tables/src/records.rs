@@ -2,10 +2,10 @@
 
 use crate::{
     error::Result,
-    files::Input,
     formats::{File, Format},
     keys::{Digest, digest, is_numbered_key},
     partitions,
+    reading::{Columns, Part, read_files},
     rows::{KEY, OFFSET, PARTITION, TIMESTAMP},
 };
 use arrow_array::{
@@ -17,6 +17,7 @@ use klamm_connect_commits::Stamp;
 use std::{
     collections::{BTreeMap, HashMap, HashSet},
     ops::Range,
+    sync::Arc,
 };
 
 /// The column with the bytes of a bad record.
@@ -115,25 +116,24 @@ pub struct Records {
     spans: HashMap<String, Spans>,
 }
 
-/// Deleted rows count too: the table has taken their records.
+/// Deleted rows count too: the table has taken their records. `visit` also gets the index of the file.
 async fn read(
     format: &dyn Format,
-    file: &File,
+    files: &[Arc<File>],
     wants: fn(&[String]) -> bool,
-    visit: &mut (impl FnMut(Identity<'_>, &[u8]) + Send),
+    mut visit: impl FnMut(usize, Identity<'_>, &[u8]) + Send,
 ) -> Result<()> {
-    let mut input = Input::open(format.store(), &file.key, file.bytes, wants).await?;
-
-    while let Some(batch) = input.next().await? {
-        let columns = KafkaColumns::of_file(&batch, file)?;
+    let mut visit = |Part { file, batch, .. }| {
+        let columns = KafkaColumns::of_file(&batch, &files[file])?;
         let values = rejected_values(&batch)?;
         for row in 0..batch.num_rows() {
             if let Some(record) = columns.identity(row) {
-                visit(record, values.value(row));
+                visit(file, record, values.value(row));
             }
         }
-    }
-    Ok(())
+        Ok(())
+    };
+    read_files(format, files, Columns::Only(wants), &mut visit).await
 }
 
 impl Records {
@@ -142,14 +142,12 @@ impl Records {
         let live: HashSet<&String> = files.iter().map(|file| &file.key).collect();
         self.spans.retain(|key, _| live.contains(key));
 
-        for file in files {
-            if !self.spans.contains_key(&file.key) {
-                let mut spans = Spans::new();
-                let wants = |path: &[String]| path == [PARTITION] || path == [OFFSET];
-                read(format, file, wants, &mut |record, _| widen(&mut spans, &record)).await?;
-                self.spans.insert(file.key.clone(), spans);
-            }
-        }
+        let new: Vec<_> = files.iter().filter(|file| !self.spans.contains_key(&file.key)).cloned().collect();
+        let mut spans = vec![Spans::new(); new.len()];
+        let wants = |path: &[String]| path == [PARTITION] || path == [OFFSET];
+        read(format, &new, wants, |file, record, _| widen(&mut spans[file], &record)).await?;
+
+        self.spans.extend(new.iter().map(|file| file.key.clone()).zip(spans));
         Ok(())
     }
 
@@ -175,15 +173,13 @@ impl Records {
     ) -> Result<()> {
         self.follow(format).await?;
 
-        for file in &format.state().files {
-            let overlaps = self.spans[&file.key].iter().any(|(partition, has)| {
+        let mut files = format.state().files.clone();
+        files.retain(|file| {
+            self.spans[&file.key].iter().any(|(partition, has)| {
                 wanted.get(partition).is_some_and(|span| span.start < has.end && has.start < span.end)
-            });
-            if overlaps {
-                read(format, file, wants, &mut visit).await?;
-            }
-        }
-        Ok(())
+            })
+        });
+        read(format, &files, wants, |_, record, value| visit(record, value)).await
     }
 
     /// Leaves out the bad records that `errors` has. They come a second time after a rollback of the main table.

@@ -16,6 +16,7 @@ use crate::{
     evolution::conform,
     files::Input,
     formats::{File, Format, NewFile, State},
+    reading::reading_bytes,
     rows::{OFFSET, PARTITION, SOURCE_LSN},
     table::{Table, random},
     writer::Opener,
@@ -29,6 +30,7 @@ use arrow_select::{concat::concat_batches, filter::filter_record_batch};
 use iceberg::spec::SchemaRef;
 use klamm_connect_api::Error;
 use klamm_connect_commits::{Bounds, Progress};
+use parking_lot::Mutex;
 use std::{
     collections::{BTreeMap, HashMap},
     sync::Arc,
@@ -46,7 +48,7 @@ pub struct Restore {
     is_whole: bool,
     schema: Option<SchemaRef>,
     /// By the name of the file in the source, and the number of its deleted rows.
-    copies: HashMap<(String, u64), Vec<NewFile>>,
+    copies: Mutex<HashMap<(String, u64), Vec<NewFile>>>,
 }
 
 impl Restore {
@@ -88,7 +90,7 @@ impl Restore {
         let has_lost = self.starts.values().any(|start| *start > 0);
         if !self.is_whole && (theirs.recreated > 0 || theirs.rewound > 0 || (theirs.upserts && has_lost)) {
             self.is_whole = true;
-            self.copies.clear();
+            self.copies.get_mut().clear();
         }
         if !self.is_whole && !has_lost {
             return Ok(());
@@ -139,22 +141,28 @@ impl Restore {
     async fn copy(&mut self, source: &dyn Format, table: &mut Table, progress: Progress) -> Result<()> {
         let state = source.state();
         if self.schema.replace(state.schema.clone()).as_ref() != Some(&state.schema) {
-            self.copies.clear();
+            self.copies.get_mut().clear();
         }
 
-        let mut added = Vec::new();
-        for file in &state.files {
-            let key = (file.name.clone(), state.deleted_rows(file));
-            if !self.copies.contains_key(&key) {
-                let copies = self.copy_file(source, file, table).await?;
-                self.copies.insert(key.clone(), copies);
-            }
-            added.extend_from_slice(&self.copies[&key]);
-        }
+        let (this, target) = (&*self, &*table);
+        let copy = |file: Arc<File>| async move {
+            let key = (file.name.clone(), state.deleted_rows(&file));
+            let known = this.copies.lock().get(&key).cloned();
+            let copies = match known {
+                Some(copies) => copies,
+                None => this.copy_file(source, &file, target).await?,
+            };
+            this.copies.lock().insert(key, copies.clone());
+            Ok(copies)
+        };
+        // The batches are joined, split by partition, and encoded.
+        let bytes = |file: &Arc<File>| reading_bytes(file) + 3 * buffer_bytes(file, target);
+        let added = target.format.store().overlap(state.files.clone(), bytes, copy).await?.concat();
+
         table
             .begin_with(state.schema.clone(), state.memo.clone(), added, progress.successor(random()))
             .await?;
-        self.copies.clear();
+        self.copies.get_mut().clear();
         Ok(())
     }
 
@@ -164,17 +172,13 @@ impl Restore {
         let deleted = state.deleted.get(&file.name);
         let mut input = Input::for_rewrite(source, file).await?;
 
-        // Joining the batches copies them.
-        let mut memory = table.memory.buffers.join();
-        let buffer_bytes = memory.claim(2 * BUFFER_BYTES) / 2;
-
         let mut copies = Vec::new();
         let mut buffer = Vec::new();
         let mut positions = 0..;
         loop {
             let next = input.next().await?;
             let bytes: usize = buffer.iter().map(RecordBatch::get_array_memory_size).sum();
-            if !buffer.is_empty() && (next.is_none() || bytes >= buffer_bytes) {
+            if !buffer.is_empty() && (next.is_none() || bytes >= buffer_bytes(file, table)) {
                 let rows = concat_batches(&arrow, &std::mem::take(&mut buffer))?;
                 copies.extend(table.write_copy(&state.schema, rows).await?);
             }
@@ -206,6 +210,11 @@ impl Restore {
             .map(|(partition, offset)| partition.zip(offset).is_none_or(is_lost))
             .collect())
     }
+}
+
+/// Returns the memory for the decoded rows of a file. More rows become several files.
+fn buffer_bytes(file: &File, table: &Table) -> usize {
+    (16 * file.bytes as usize).clamp(1 << 20, BUFFER_BYTES).min(table.memory.work_bytes() / 4)
 }
 
 /// Reads a table that has commits. It writes nothing.

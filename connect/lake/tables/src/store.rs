@@ -5,13 +5,20 @@
 
 use crate::{
     error::{Failure, Result},
+    overlap::{IN_FLIGHT, overlap},
     storage::{Location, Service, Storage, Target},
 };
 use bytes::Bytes;
 use iceberg::spec::TableMetadata;
 use klamm_bucket::Options;
-use klamm_world::{ListedObject, ObjectError, ObjectFuture, Objects, When};
-use std::{ops::Range, sync::Arc, time::Duration};
+use klamm_connect_api::MemoryBudget;
+use klamm_world::{BoxFuture, ListedObject, ObjectError, ObjectFuture, Objects, When};
+use std::{
+    ops::Range,
+    sync::Arc,
+    time::{Duration, Instant},
+};
+use tokio::sync::Semaphore;
 use uuid::Uuid;
 
 /// All UUIDs in the names of our files begin with this, so that the files of other programs are never deleted.
@@ -42,6 +49,9 @@ pub struct Store {
     /// False for a copy of a table, which would otherwise go on with the files of its original.
     allows_other_folders: bool,
     may_be_moved: bool,
+    memory: MemoryBudget,
+    /// A permit for each request in flight.
+    requests: Arc<Semaphore>,
 }
 
 pub fn marked_uuid() -> String {
@@ -73,6 +83,8 @@ impl Store {
             folders: Vec::new(),
             allows_other_folders: false,
             may_be_moved: false,
+            memory: MemoryBudget::default(),
+            requests: Arc::new(Semaphore::new(IN_FLIGHT)),
         }
     }
 
@@ -103,6 +115,20 @@ impl Store {
 
     pub fn with_storage(self, storage: Option<Arc<Storage>>) -> Self {
         Self { storage, ..self }
+    }
+
+    pub fn with_memory(self, memory: &MemoryBudget) -> Self {
+        Self { memory: memory.clone(), ..self }
+    }
+
+    /// See [`overlap`].
+    pub fn overlap<'a, I: Send + 'a, T: Send + 'a, F: Future<Output = Result<T>> + Send + 'a>(
+        &'a self,
+        items: Vec<I>,
+        bytes: impl Fn(&I) -> usize + Send + Sync + 'a,
+        work: impl Fn(I) -> F + Send + Sync + 'a,
+    ) -> BoxFuture<'a, Result<Vec<T>>> {
+        overlap(&self.memory, items, bytes, work)
     }
 
     /// Takes the folders for new files from the properties of an Iceberg table.
@@ -194,8 +220,10 @@ impl Store {
         let mut attempt = 1;
         // The keys of a catalog can end before their time, so the first refusal asks for new ones.
         let mut renewable = self.storage.as_ref();
+        let _permit = self.requests.acquire().await;
         loop {
             let target = self.target(key).await?;
+            let began = Instant::now();
             let silent = |_| Err(ObjectError::Unavailable("the bucket does not answer".to_owned()));
             match tokio::time::timeout(DEADLINE, call(&*target.objects, &target.key))
                 .await
@@ -203,7 +231,7 @@ impl Store {
             {
                 Err(ObjectError::Unavailable(_)) if attempt < ATTEMPTS => {}
                 Err(refusal @ ObjectError::Refused(_)) => match renewable.take() {
-                    Some(storage) if storage.renew().await? => continue,
+                    Some(storage) if storage.renew(began).await? => continue,
                     _ => return Ok(Err(refusal)),
                 },
                 result => return Ok(result),
@@ -261,6 +289,11 @@ impl Store {
             return Ok(());
         }
         self.retry(key, |objects, key| objects.delete(key)).await?.map_err(|error| self.failure(key, &error))
+    }
+
+    /// The files go in any order.
+    pub async fn delete_all(&self, keys: Vec<String>) -> Result<()> {
+        self.overlap(keys, |_| 0, |key| async move { self.delete(&key).await }).await.map(drop)
     }
 
     /// The empty name lists what a sweep may delete: the table's folder and those that its properties name, but none

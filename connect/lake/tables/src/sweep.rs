@@ -148,9 +148,6 @@ pub async fn delete(format: &dyn Format, survey: &Survey, needed: &HashSet<Strin
 
     let own = survey.own.iter().filter(|key| !names.contains(name(key)) && folders.contains(folder(key)));
     let foreign = survey.foreign.iter().filter(|key| !needed.contains(*key) && !unlisted.contains(name(key)));
-    let unneeded: Vec<&String> = own.chain(foreign).collect();
-    for key in unneeded {
-        format.store().delete(key).await?;
-    }
-    Ok(())
+    let unneeded = own.chain(foreign).cloned().collect();
+    format.store().delete_all(unneeded).await
 }

@@ -8,22 +8,24 @@
 use crate::{
     error::{Failure, Result},
     evolution::Evolution,
-    files::{Input, Output},
     formats::{Change, File, Format, NewFile, Partition, Positions, State},
     keys::{Digest, Keys},
+    output::{Group, Work},
     partitions::{self, Term},
     receipts::Receipts,
     records::Records,
-    rows::{Dialect, Migration, Rows, Sealed},
+    rows::{Dialect, Rows, Sealed},
     sweep::Sweep,
     upkeep::Upkeep,
 };
-use arrow_array::{BooleanArray, RecordBatch};
-use arrow_select::filter::filter_record_batch;
-use iceberg::spec::{DataContentType, PartitionSpec, SchemaRef};
+use arrow_array::RecordBatch;
+use iceberg::spec::{PartitionSpec, SchemaRef};
 use klamm_connect_api::MemoryBudget;
 use klamm_connect_commits::{Progress, Verdict};
-use std::sync::Arc;
+use std::{
+    collections::{HashMap, HashSet},
+    sync::Arc,
+};
 
 pub const ATTEMPTS: usize = 20;
 const FENCED: &str = "another worker has written the table, or it was rolled back";
@@ -49,20 +51,8 @@ pub struct Table {
     pub ignores_fence: bool,
 }
 
-/// The content of a commit.
-pub struct Work<'a> {
-    pub schema: &'a SchemaRef,
-    pub migration: Option<&'a Migration>,
-}
-
 pub fn random() -> u32 {
     uuid::Uuid::new_v4().as_fields().0
-}
-
-/// Estimates the memory for writing a file: the encoders, a row group of a source, the file, and a copy of it.
-fn writing_bytes(sources: &[Arc<File>], rows: Option<&RecordBatch>) -> usize {
-    let copied: usize = sources.iter().map(|file| file.bytes as usize).sum();
-    (4 << 20) + 3 * copied + rows.map_or(0, RecordBatch::get_array_memory_size)
 }
 
 /// The task starts again until the pause is over, and holds no rows meanwhile.
@@ -140,18 +130,20 @@ impl Table {
         klamm_types::invariant("a commit continues its table", progress.continues(&self.state().progress));
         let Sealed { schema, batch, memo, misfits, migration } = rows;
         self.evolution.count(&misfits);
-        let work = Work { schema: &schema, migration: migration.as_ref() };
+        let none = Positions::new();
+        let work = Work {
+            schema: &schema,
+            migration: migration.as_ref(),
+            deleted: &none,
+            has_keys: progress.upserts,
+        };
         let receipts = migration.is_some().then(|| Receipts::new(self, &schema, &memo)).transpose()?;
         let spec = self.spec(&schema)?;
-        let (mut added, mut absorbed) = (Vec::new(), Vec::new());
-        let parts = if batch.num_rows() > 0 { partitions::split(batch, &schema, &spec)? } else { Vec::new() };
-        for (partition, rows) in parts {
-            let small = self.small_file(&partition);
-            added.extend(
-                self.write(&work, &partition, small.as_slice(), &Positions::new(), Some(rows)).await?,
-            );
-            absorbed.extend(small);
-        }
+
+        let groups = self.plan_rows(batch, &schema, &spec)?;
+        let absorbed = groups.iter().flat_map(|group| group.sources.clone()).collect();
+        let added = self.write_all(&work, groups, None).await?;
+
         let (base, mut seen) = (self.base(), self.state().version);
         let mut change = Change {
             progress,
@@ -188,14 +180,45 @@ impl Table {
         self.clean_up(survey).await
     }
 
-    /// Writes rows with the columns of another table, for [`Table::begin_with`].
-    pub async fn write_copy(&self, schema: &SchemaRef, batch: RecordBatch) -> Result<Vec<NewFile>> {
-        let work = Work { schema, migration: None };
-        let mut files = Vec::new();
-        for (partition, rows) in partitions::split(batch, schema, &self.format.spec(&self.terms, schema)?)? {
-            files.extend(self.write(&work, &partition, &[], &Positions::new(), Some(rows)).await?);
+    /// Hudi adds the rows of a partition to a small file.
+    fn plan_rows(&self, batch: RecordBatch, schema: &SchemaRef, spec: &PartitionSpec) -> Result<Vec<Group>> {
+        if batch.num_rows() == 0 {
+            return Ok(Vec::new());
         }
-        Ok(files)
+
+        let is_hudi = self.format.dialect() == Dialect::Hudi;
+        let small = self.state().files.iter().rev().filter(|file| is_hudi && file.bytes < HUDI_SMALL_BYTES);
+        let small: HashMap<_, &Arc<File>> = small.map(|file| (&file.partition.texts, file)).collect();
+
+        let group = |(partition, rows): (Partition, RecordBatch)| {
+            let sources = Vec::from_iter(small.get(&partition.texts).map(|file| Arc::clone(file)));
+            Group { partition, sources, rows: Some(rows) }
+        };
+        Ok(partitions::split(batch, schema, spec)?.into_iter().map(group).collect())
+    }
+
+    async fn write_all(
+        &self,
+        work: &Work<'_>,
+        groups: Vec<Group>,
+        receipts: Option<&Receipts>,
+    ) -> Result<Vec<NewFile>> {
+        let write = |group: Group| async move {
+            match receipts {
+                Some(receipts) => receipts.convert(self, work, group).await,
+                None => Ok(self.write(work, group).await?.0),
+            }
+        };
+        Ok(self.format.store().overlap(groups, Group::bytes, write).await?.into_iter().flatten().collect())
+    }
+
+    /// Writes rows with the columns of another table, for [`Table::begin_with`]. The caller reserves the memory.
+    pub async fn write_copy(&self, schema: &SchemaRef, batch: RecordBatch) -> Result<Vec<NewFile>> {
+        let groups = self.plan_rows(batch, schema, &self.format.spec(&self.terms, schema)?)?;
+        let work = &Work { schema, migration: None, deleted: &Positions::new(), has_keys: false };
+
+        let written = self.format.store().overlap(groups, |_| 0, |group| self.write(work, group)).await?;
+        Ok(written.into_iter().flat_map(|(files, _)| files).collect())
     }
 
     /// Makes the first commit of a table that continues another.
@@ -281,12 +304,6 @@ impl Table {
         Err(self.restart(cause))
     }
 
-    fn small_file(&self, partition: &Partition) -> Option<Arc<File>> {
-        let fits =
-            |file: &&Arc<File>| file.bytes < HUDI_SMALL_BYTES && file.partition.texts == partition.texts;
-        (self.format.dialect() == Dialect::Hudi).then(|| self.state().files.iter().find(fits).cloned())?
-    }
-
     /// Adds the part of a commit that depends on the files that the table has now.
     async fn replace_rows(
         &mut self,
@@ -297,69 +314,20 @@ impl Table {
     ) -> Result<()> {
         change.deleted = self.keys.find_deleted(replaced, &*self.format).await?;
         let deletes_positions = self.format.deletes_positions();
-        for file in &self.state().files {
+        let absorbed: HashSet<&String> = change.removed.iter().map(|file| &file.name).collect();
+        let mut copied = self.state().files.clone();
+        copied.retain(|file| {
             let must_copy = !deletes_positions && change.deleted.contains_key(&file.name);
-            if (must_copy || work.migration.is_some())
-                && !change.removed.iter().any(|gone| gone.name == file.name)
-            {
-                let sources = std::slice::from_ref(file);
-                change.added.extend(match receipts {
-                    Some(receipts) => receipts.convert(self, work, file, &change.deleted).await?,
-                    None => self.write(work, &file.partition, sources, &change.deleted, None).await?,
-                });
-                change.deleted.remove(&file.name);
-                change.removed.push(file.clone());
-            }
+            (must_copy || work.migration.is_some()) && !absorbed.contains(&file.name)
+        });
+
+        let groups = copied.iter().map(|file| Group::of_files(vec![file.clone()])).collect();
+        let copies = self.write_all(&Work { deleted: &change.deleted, ..*work }, groups, receipts).await?;
+        change.added.extend(copies);
+        for file in copied {
+            change.deleted.remove(&file.name);
+            change.removed.push(file);
         }
         Ok(())
-    }
-
-    /// Writes the remaining rows of `sources`, and then `rows`. It splits the large files of other engines.
-    pub async fn write(
-        &self,
-        work: &Work<'_>,
-        partition: &Partition,
-        sources: &[Arc<File>],
-        deleted: &Positions,
-        rows: Option<RecordBatch>,
-    ) -> Result<Vec<NewFile>> {
-        let is_iceberg = self.format.dialect() == Dialect::Iceberg;
-        let arrow = Arc::new(iceberg::arrow::schema_to_arrow_schema(work.schema)?);
-        let fill = |batch| if is_iceberg { Ok(batch) } else { partitions::fill(batch, partition) };
-        let _memory = self.memory.reserve(writing_bytes(sources, rows.as_ref())).await;
-        let mut output = Output::new(work.schema).await?;
-        let mut files = Vec::new();
-        for source in sources {
-            let gone = [deleted.get(&source.name), self.state().deleted.get(&source.name)];
-            let mut input = Input::for_rewrite(&*self.format, source).await?;
-            let mut positions = 0..;
-            while let Some(batch) = input.next().await? {
-                // A file group of Hudi has one file.
-                if output.exceeds(self.file_bytes()) && self.format.dialect() != Dialect::Hudi {
-                    files.extend(self.store_file(output, partition).await?);
-                    output = Output::new(work.schema).await?;
-                }
-
-                let stays = |position| Some(!gone.iter().flatten().any(|gone| gone.contains(position)));
-                let kept: BooleanArray = positions.by_ref().take(batch.num_rows()).map(stays).collect();
-                let batch =
-                    self.conform(filter_record_batch(&batch, &kept)?, partition, &arrow, work.migration)?;
-                output.write(&batch).await?;
-            }
-        }
-        if let Some(rows) = rows {
-            output.write(&fill(rows)?).await?;
-        }
-
-        let replaces = sources.first().map(|source| source.name.clone());
-        files.extend(self.store_file(output, partition).await?.map(|file| NewFile { replaces, ..file }));
-        Ok(files)
-    }
-
-    async fn store_file(&self, output: Output, partition: &Partition) -> Result<Option<NewFile>> {
-        let store = self.format.store();
-        let key = store.place(format!("{}{}.parquet", self.format.folder(), self.format.mark().new_uuid()));
-
-        output.store(store, key, partition, DataContentType::Data).await
     }
 }

@@ -38,6 +38,7 @@ const RECORDS_PER_MEASUREMENT: usize = 64;
 const SLOW_REWRITE_BYTES: u64 = 8 << 20;
 /// The task does not learn when a verify has ended.
 const COMPARISON_LIFETIME: Duration = Duration::from_secs(120);
+const LONGEST_IDLE_PAUSE: Duration = Duration::from_secs(5);
 
 pub struct TableTask {
     config: Arc<Config>,
@@ -48,6 +49,8 @@ pub struct TableTask {
     writer: Option<Writer>,
     /// The arrival of the oldest record that the table does not have.
     waiting_since: Option<Instant>,
+    /// The last call without records. The next record can have waited in its topic since then.
+    idle_since: Option<Instant>,
     connector: String,
     /// The right by which the task makes its next commit.
     admission: Admission,
@@ -107,6 +110,7 @@ impl TableTask {
             restore: Restore::default(),
             writer: None,
             waiting_since: None,
+            idle_since: None,
             connector: context.connector.clone(),
             admission: Admission::Owner,
             is_topic_restored: false,
@@ -173,7 +177,8 @@ impl TableTask {
         while let Some(need) = self.writer()?.push(&envelope, content.clone(), bytes(&record.value))? {
             self.provide(need, &record.topic).await?;
         }
-        self.waiting_since.get_or_insert_with(Instant::now);
+        let idle_since = self.idle_since.take();
+        self.waiting_since.get_or_insert_with(|| idle_since.unwrap_or_else(Instant::now));
         Ok(())
     }
 
@@ -365,6 +370,7 @@ impl SinkTask for TableTask {
         // `close` has committed all rows. The cluster or the topic can be another one now, and so can the owner.
         self.writer = None;
         self.waiting_since = None;
+        self.idle_since = None;
         self.consumed.clear();
         self.is_topic_restored = present.is_restored();
         self.writer = Some(self.open_writer(present, &log).await?);
@@ -429,12 +435,21 @@ impl SinkTask for TableTask {
         }
         if records.is_empty() {
             self.maintain_idle_table().await?;
+            self.idle_since = Some(Instant::now());
         }
         if let (Some(writer), Admission::Owner) = (&mut self.writer, self.admission) {
             writer.maintain_errors(&self.remarks).await;
         }
         self.taken = 0;
         Ok(Vec::new())
+    }
+
+    /// The pause counts as a part of the commit interval, so no record reaches the table later for it.
+    fn idle_pause(&self) -> Duration {
+        match self.waiting_since {
+            Some(_) => Duration::ZERO,
+            None => LONGEST_IDLE_PAUSE.min(self.config.commit_interval / 2),
+        }
     }
 
     fn take_skipped(&mut self) -> Vec<DataError> {

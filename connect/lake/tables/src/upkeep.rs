@@ -13,12 +13,13 @@ use crate::{
     error::{Failure, Result},
     formats::{Change, File, Partition, Positions},
     now_ms,
+    output::{Group, Work},
     rows::Dialect,
     sweep::{self, Survey},
-    table::{ATTEMPTS, Table, Work, random},
+    table::{ATTEMPTS, Table, random},
 };
 use klamm_connect_api::Remarks;
-use klamm_connect_commits::{Candidate, FILE_BYTES};
+use klamm_connect_commits::{COLD_VERSIONS, Candidate, FILE_BYTES, HOT_FILE_BYTES};
 use std::{
     collections::{HashMap, HashSet},
     sync::Arc,
@@ -47,6 +48,8 @@ pub struct Upkeep {
     deadlines: HashMap<String, i64>,
     /// The files that cannot be rewritten, with the causes.
     refused: HashMap<String, String>,
+    /// For copy-on-write, the version in which the task has first seen each file, by its name.
+    first_seen: HashMap<String, i64>,
 }
 
 impl Upkeep {
@@ -59,6 +62,7 @@ impl Upkeep {
             swept_version: None,
             deadlines: HashMap::new(),
             refused: HashMap::new(),
+            first_seen: HashMap::new(),
         }
     }
 
@@ -217,27 +221,42 @@ impl Table {
         }
     }
 
+    pub fn candidate(&self, file: &File) -> Candidate {
+        Candidate { bytes: file.bytes, rows: file.rows, deleted_rows: self.state().deleted_rows(file) }
+    }
+
+    fn note_new_files(&mut self) {
+        let known = std::mem::take(&mut self.upkeep.first_seen);
+        let state = self.format.state();
+
+        if self.copies_on_write(state.progress.upserts) {
+            let seen = |name: &String| (name.clone(), known.get(name).copied().unwrap_or(state.version));
+            self.upkeep.first_seen = state.files.iter().map(|file| seen(&file.name)).collect();
+        }
+    }
+
     /// Returns groups of files of one partition. Each group is rewritten together.
     fn plan_merge(&self) -> Vec<Vec<Arc<File>>> {
         let state = self.state();
         let is_free = |file: &&Arc<File>| self.obstacle(file).is_none();
 
-        let mut partitions: HashMap<&Partition, Vec<&Arc<File>>> = HashMap::new();
+        // Hot files stay among themselves and small, because the next change is likely to copy them.
+        let first_seen = |file: &File| self.upkeep.first_seen.get(&file.name).copied();
+        let is_hot = |file: &File| first_seen(file).is_some_and(|seen| state.version - seen < COLD_VERSIONS);
+        let mut partitions: HashMap<(&Partition, bool), Vec<&Arc<File>>> = HashMap::new();
         if self.format.dialect() != Dialect::Hudi {
             for file in state.files.iter().filter(is_free) {
-                partitions.entry(&file.partition).or_default().push(file);
+                partitions.entry((&file.partition, is_hot(file))).or_default().push(file);
             }
         }
 
-        let candidate = |file: &&Arc<File>| Candidate {
-            bytes: file.bytes,
-            rows: file.rows,
-            deleted_rows: state.deleted_rows(file),
-        };
         let mut groups: Vec<Vec<Arc<File>>> = Vec::new();
-        for files in partitions.into_values() {
-            let candidates: Vec<_> = files.iter().map(candidate).collect();
-            let chosen = klamm_connect_commits::merge(&candidates, self.file_bytes());
+        for ((_, are_hot), mut files) in partitions {
+            // Rows of the same age stay together.
+            files.sort_by_key(|file| first_seen(file));
+            let candidates: Vec<_> = files.iter().map(|file| self.candidate(file)).collect();
+            let bytes = if are_hot { self.file_bytes().min(HOT_FILE_BYTES) } else { self.file_bytes() };
+            let chosen = klamm_connect_commits::merge(&candidates, bytes);
             groups.push(chosen.into_iter().map(|index| files[index].clone()).collect());
         }
         groups.retain(|group| !group.is_empty());
@@ -257,19 +276,32 @@ impl Table {
 
     /// Rewrites small and overdue files in a commit of its own, which readers of changes skip.
     pub async fn merge(&mut self) -> Result<()> {
+        self.note_new_files();
         let schema = self.state().schema.clone();
-        let work = Work { schema: &schema, migration: None };
+        let has_keys = self.state().progress.upserts;
+        let work = &Work { schema: &schema, migration: None, deleted: &Positions::new(), has_keys };
+
+        let table = &*self;
+        let write = |group: Group| async move {
+            let sources = group.sources.clone();
+            match table.write(work, group).await {
+                Ok((files, _)) => Ok(Ok((files, sources))),
+                Err(Failure::Unrewritable { file, cause }) => Ok(Err((file, cause))),
+                Err(failure) => Err(failure),
+            }
+        };
+        let groups = self.plan_merge().into_iter().map(Group::of_files).collect();
+        let outcomes = self.format.store().overlap(groups, Group::bytes, write).await?;
 
         let mut added = Vec::new();
         let mut removed = Vec::new();
-        for sources in self.plan_merge() {
-            match self.write(&work, &sources[0].partition, &sources, &Positions::new(), None).await {
-                Ok(files) => {
+        for outcome in outcomes {
+            match outcome {
+                Ok((files, sources)) => {
                     added.extend(files);
                     removed.extend(sources);
                 }
-                Err(Failure::Unrewritable { file, cause }) => drop(self.upkeep.refused.insert(file, cause)),
-                Err(failure) => return Err(failure),
+                Err((file, cause)) => drop(self.upkeep.refused.insert(file, cause)),
             }
         }
         if removed.is_empty() {

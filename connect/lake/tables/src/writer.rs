@@ -236,6 +236,7 @@ impl Writer {
         }
         self.table.merge().await?;
         self.follow_keys().await?;
+        self.table.keys.written.clear();
         self.forget_recovered_values();
         self.progress = self.table.state().progress.clone();
         self.rows = self.table.rows()?;

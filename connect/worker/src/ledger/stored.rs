@@ -10,12 +10,12 @@ use klamm_connect_api::{Damage, Notes, Position, Remarks, Result};
 use klamm_connect_core::evolution::REVIEWED;
 use serde_json::json;
 use std::{sync::Arc, time::Duration};
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, timeout};
 
 const CONNECTOR: &str = "damage of";
 const TASK: &str = "task";
 
-const ROUNDS_PER_SAVE: u32 = 10;
+const SAVE_INTERVAL: Duration = Duration::from_secs(5);
 const LAST_SAVE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Returns each key with its note.
@@ -92,8 +92,12 @@ impl Run {
     }
 
     pub async fn keep_saving_counts(&self) {
-        for round in (0..ROUNDS_PER_SAVE).cycle() {
-            sleep(notes::REFRESH_INTERVAL).await;
+        let mut offsets = self.worker.offsets.table.watch();
+        offsets.mark_changed();
+        let mut saved_at = Instant::now();
+
+        loop {
+            notes::await_change(&mut offsets, SAVE_INTERVAL.saturating_sub(saved_at.elapsed())).await;
 
             let accepted = acceptances(&self.worker, &self.job.connector);
             let is_changed =
@@ -101,7 +105,8 @@ impl Run {
             if is_changed {
                 self.publish_losses();
             }
-            if is_changed || round == ROUNDS_PER_SAVE - 1 {
+            if is_changed || saved_at.elapsed() >= SAVE_INTERVAL {
+                saved_at = Instant::now();
                 let _ = self.remarks().save().await; // a later round tries again
             }
         }

@@ -109,6 +109,8 @@ pub struct ConsumerSettings {
     pub poll_interval: Duration,
     pub session_timeout: Duration,
     pub heartbeat_interval: Duration,
+    /// It was set, so an idle task keeps it.
+    pub has_heartbeat_interval: bool,
     pub fetch_bytes: i32,
     pub partition_bytes: i32,
     /// Empty without one.
@@ -126,6 +128,7 @@ impl ConsumerSettings {
             poll_interval: client.read(&POLL_INTERVAL),
             session_timeout: client.read(&SESSION_TIMEOUT),
             heartbeat_interval: client.read(&HEARTBEAT_INTERVAL),
+            has_heartbeat_interval: client.given(&HEARTBEAT_INTERVAL.key).is_some(),
             fetch_bytes: client.read(&FETCH_BYTES),
             partition_bytes: client.read(&PARTITION_BYTES),
             rack: client.text(&RACK).to_owned(),

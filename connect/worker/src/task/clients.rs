@@ -6,7 +6,7 @@ use klamm_connect_api::{Bookmark, LogId, Offsets, Position, Result, TopicPartiti
 use klamm_records::Record;
 use klamm_sdk::NewTopic;
 use klamm_types::{Lineage, Offset};
-use std::{collections::BTreeMap, ops::Range, sync::Arc};
+use std::{collections::BTreeMap, ops::Range, sync::Arc, time::Duration};
 
 pub type Bookmarks = BTreeMap<TopicPartition, Bookmark>;
 pub type Topics = BTreeMap<Arc<str>, Topic>;
@@ -83,6 +83,10 @@ pub trait Input: Send {
     /// Waits for at most half a second. A call that is cancelled loses no record.
     async fn fetch(&mut self) -> Result<Option<Chunk>>;
     fn reading(&self) -> Reading;
+    /// Sends as few requests as possible for this time. It may end early if the standing changes.
+    async fn rest(&mut self, pause: Duration) {
+        tokio::time::sleep(pause).await;
+    }
 }
 
 /// The producer of a task.

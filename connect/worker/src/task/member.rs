@@ -292,6 +292,13 @@ impl Input for Member {
             Reading::Behind
         }
     }
+
+    async fn rest(&mut self, pause: Duration) {
+        let interval = if self.settings.has_heartbeat_interval { Duration::ZERO } else { pause };
+        if let Some(heartbeat) = &mut self.heartbeat {
+            heartbeat.rest(pause, interval).await;
+        }
+    }
 }
 
 /// Leaves the group also after a task was dropped in the middle of a call.

@@ -35,6 +35,11 @@ const DECODED_BYTES: usize = 16 << 20;
 const UNMEASURED_BYTES: usize = 512 << 10;
 /// While no records arrive, the task gets an empty call this often.
 const IDLE_PUT: Duration = Duration::from_secs(1);
+/// A task that rests delays a rebalance. So none rests soon after a join, when the next is likely, as with a task that
+/// keeps restarting.
+const SETTLING_TIME: Duration = Duration::from_secs(15);
+/// The first responses after a rest are from before it. New fetches get this long to bring records.
+const WAKING_TIME: Duration = Duration::from_millis(400);
 
 const UNAVAILABLE: Misfit = Misfit {
     cause: "unavailable",
@@ -167,15 +172,19 @@ impl Sink<'_> {
     async fn consume(&mut self, keeper: &CopyKeeper<'_>) -> Result<Flow> {
         let run = self.run;
         let interval = run.worker.settings.values.read(&COMMIT_INTERVAL);
+        let joined_at = Instant::now();
         let mut put_at = Instant::now();
         let mut committed_at = Instant::now();
+        let mut put_after = IDLE_PUT;
 
         while run.stop.run_until_cancelled(self.consumer.must_join()).await.transpose()? == Some(false) {
             let batch = self.consumer.next().await?;
-            if batch.reached.is_empty() && batch.expired.is_empty() && put_at.elapsed() < IDLE_PUT {
+            let is_idle = batch.reached.is_empty() && batch.expired.is_empty();
+            if is_idle && put_at.elapsed() < put_after {
                 continue;
             }
             put_at = Instant::now();
+            put_after = IDLE_PUT;
             if let Flow::Break(refusal) = self.deliver(batch).await? {
                 return Ok(Flow::Break(refusal));
             }
@@ -190,6 +199,17 @@ impl Sink<'_> {
             {
                 self.commit().await?;
                 committed_at = Instant::now();
+            }
+
+            let pause = if is_idle { self.task.lock().await.idle_pause() } else { Duration::ZERO };
+            if pause >= IDLE_PUT
+                && joined_at.elapsed() >= SETTLING_TIME
+                && self.consumer.is_caught_up()
+                && !keeper.wants_commits(&self.consumed)
+            {
+                self.consumer.rest(pause).await;
+                put_at = Instant::now();
+                put_after = WAKING_TIME;
             }
             tokio::task::yield_now().await;
         }

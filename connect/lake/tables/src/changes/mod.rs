@@ -17,8 +17,8 @@ pub use unchanged::{UNAVAILABLE, column_of, read_rest, read_stored};
 
 use crate::{
     error::{Failure, Result},
-    files::Input,
     keys::{Digest, Version, digest},
+    reading::{Columns, Part, read_files},
     rows::{Envelope, KEY, Need, REST, Rows, SOURCE_LSN, Sealed, Unfit},
     table::Table,
 };
@@ -90,22 +90,17 @@ impl Changes {
         }
 
         let mut changes = Self::default();
-        for file in &state.files {
-            let _memory = table.memory.reserve(file.bytes as usize).await;
-            let wanted = |path: &[String]| path == [KEY] || path == [REST];
-            let mut input = Input::open(table.format.store(), &file.key, file.bytes, wanted).await?;
-            let deleted = state.deleted.get(&file.name);
-            let mut first = 0;
-
-            while let Some(batch) = input.next().await? {
-                for heir in heirs::find(&batch)? {
-                    if deleted.is_none_or(|gone| !gone.contains((first + heir.row) as u64)) {
-                        changes.heirs.insert(&heir);
-                    }
+        let mut visit = |Part { file, first, batch }| {
+            let deleted = state.deleted.get(&state.files[file].name);
+            for heir in heirs::find(&batch)? {
+                if deleted.is_none_or(|gone| !gone.contains(u64::from(first) + heir.row as u64)) {
+                    changes.heirs.insert(&heir);
                 }
-                first += batch.num_rows();
             }
-        }
+            Ok(())
+        };
+        let wanted = Columns::Only(|path| path == [KEY] || path == [REST]);
+        read_files(&*table.format, &state.files, wanted, &mut visit).await?;
         Ok(Some(changes))
     }
 

@@ -7,7 +7,9 @@ use super::{event::Position, heirs};
 use crate::{
     error::{Failure, Result},
     files::{Input, Matching},
+    formats::File,
     keys::{Digest, digest},
+    reading::reading_bytes,
     records::KafkaColumns,
     rows::{NAMES, REST, Sealed, cells::insert, escape},
     table::Table,
@@ -253,12 +255,14 @@ impl Unchanged {
 pub async fn read_stored(table: &mut Table, sealed: &Sealed, keys: &[Digest]) -> Result<Vec<RecordBatch>> {
     table.keys.follow(&*table.format).await?;
     let found = table.keys.find(keys, table.state())?;
-    let schema = sealed.batch.schema();
+    let (table, found, schema) = (&*table, &found, &sealed.batch.schema());
+    let mut files = table.state().files.clone();
+    files.retain(|file| found.contains_key(&file.name));
 
-    let mut batches = Vec::new();
-    for file in &table.state().files {
-        let Some(wanted) = found.get(&file.name) else { continue };
-        let mut input = Input::for_rewrite(&*table.format, file).await?;
+    let read = |file: Arc<File>| async move {
+        let wanted = &found[&file.name];
+        let mut input = Input::for_rewrite(&*table.format, &file).await?;
+        let mut batches = Vec::new();
         let mut places = 0..;
 
         while wanted.max() >= Some(places.start)
@@ -271,10 +275,11 @@ pub async fn read_stored(table: &mut Table, sealed: &Sealed, keys: &[Digest]) ->
             }
 
             let batch = filter_record_batch(&batch, &chosen)?;
-            batches.push(table.conform(batch, &file.partition, &schema, sealed.migration.as_ref())?);
+            batches.push(table.conform(batch, &file.partition, schema, sealed.migration.as_ref())?);
         }
-    }
-    Ok(batches)
+        Ok(batches)
+    };
+    Ok(table.format.store().overlap(files, |file| reading_bytes(file), read).await?.concat())
 }
 
 /// Takes these fields out of [`UNAVAILABLE`], and leaves no empty object.

@@ -2,13 +2,13 @@
 //!
 //! A row keeps the entry of its own key. It gets a second one, an alias, for the values that it has in the new columns.
 
-use super::{Digest, Entry, FieldSet, Keys, Payload, alias, digest, reading_bytes};
+use super::{Digest, Entry, FieldSet, Keys, Payload, alias, digest};
 use crate::{
     changes::{column_of, read_rest},
     error::Result,
     evolution::conform,
-    files::Input,
     formats::{Format, State},
+    reading::{Columns, Part, read_files},
     records::KafkaColumns,
     rows::{Memo, REST, cells, escape},
 };
@@ -54,58 +54,58 @@ impl Keys {
             self.want_aliases(form);
         }
 
-        for number in Vec::from_iter(self.files.keys().copied()) {
-            while let Some(fields) = self.alias_sets.get(self.files[&number].unmatched.len()).cloned() {
-                let unmatched = self.read_aliases_of(format, number, &fields).await?;
-                self.files.entry(number).and_modify(|file| file.unmatched.push(unmatched));
-            }
+        for set in 0..self.alias_sets.len() {
+            self.read_alias_set(format, set).await?;
         }
         Ok(())
     }
 
-    /// Returns the rows that need an alias, and get none or a doubtful one.
-    async fn read_aliases_of(
-        &mut self,
-        format: &dyn Format,
-        number: u32,
-        fields: &FieldSet,
-    ) -> Result<RoaringBitmap> {
-        let indexed = &self.files[&number];
-        let others = indexed.forms.iter().filter(|(form, _)| self.forms.all[**form].set() != fields);
-        let mut unmatched = others.fold(RoaringBitmap::new(), |all, (_, rows)| all | rows);
-        if unmatched.is_empty() {
-            return Ok(unmatched);
+    /// Each file records the rows that need an alias, and get none or a doubtful one.
+    async fn read_alias_set(&mut self, format: &dyn Format, set: usize) -> Result<()> {
+        let fields = self.alias_sets[set].clone();
+        let mut files = Vec::new();
+        let mut needy = Vec::new();
+        for (number, indexed) in self.files.iter_mut().filter(|(_, indexed)| indexed.unmatched.len() == set) {
+            let others = indexed.forms.iter().filter(|(form, _)| self.forms.all[**form].set() != fields);
+            let unmatched = others.fold(RoaringBitmap::new(), |all, (_, rows)| all | rows);
+            if unmatched.is_empty() {
+                indexed.unmatched.push(unmatched);
+            } else {
+                files.push(indexed.file.clone());
+                needy.push((*number, unmatched));
+            }
+        }
+        if files.is_empty() {
+            return Ok(());
         }
 
-        let file = indexed.file.clone();
         let memo = Memo::decode(format.state().memo.as_deref())?;
         let schema = Arc::new(iceberg::arrow::schema_to_arrow_schema(&*format.schema_of_files()?)?);
-        let _memory = self.memory.reserve(reading_bytes(&file)).await;
-        let mut input = Input::for_rewrite(format, &file).await?;
-        let mut rows = 0..;
-
-        while let Some(batch) = input.next().await? {
-            let batch = conform(format.dialect(), batch, &file.partition, &schema)?;
+        let mut visit = |Part { file, first, batch }| {
+            let (number, unmatched) = &mut needy[file];
+            let batch = conform(format.dialect(), batch, &files[file].partition, &schema)?;
             let columns = KafkaColumns::new(&batch)?;
 
             let mut entries = Vec::new();
-            for (at, row) in (0..batch.num_rows()).zip(&mut rows) {
+            for (at, row) in (0..batch.num_rows()).zip(first..) {
                 if let Some(key) = columns.key(at).filter(|_| unmatched.contains(row))
-                    && let Some(alias) = self.alias_of(&batch, at, key, fields, &memo)?
+                    && let Some(alias) = self.alias_of(&batch, at, key, &fields, &memo)?
                 {
-                    entries.push((
-                        alias.digest,
-                        Entry { file: number, row, payload: Payload::Alias(digest(&[key])) },
-                    ));
+                    let payload = Payload::Alias(digest(&[key]));
+                    entries.push((alias.digest, Entry { file: *number, row, payload }));
                     if !alias.is_doubtful {
                         unmatched.remove(row);
                     }
                 }
             }
-            self.entries.extend(entries)?;
-            tokio::task::yield_now().await;
+            self.entries.extend(entries)
+        };
+        read_files(format, &files, Columns::All, &mut visit).await?;
+
+        for (number, unmatched) in needy {
+            self.files.entry(number).and_modify(|file| file.unmatched.push(unmatched));
         }
-        Ok(unmatched)
+        Ok(())
     }
 
     /// The key and the rest have exact values, so they come before the column.

@@ -3,12 +3,12 @@
 //! Such a row is known by its values, because a compaction changes its place. Its entry is an alias of itself, which no
 //! event and no `TRUNCATE` finds.
 
-use super::{Digest, Entry, Keys, Payload, digest, reading_bytes};
+use super::{Digest, Entry, Keys, Payload, digest};
 use crate::{
     error::Result,
     evolution::conform,
-    files::Input,
     formats::{File, Format},
+    reading::{Columns, Part, read_files},
     records::KafkaColumns,
     rows::cells,
 };
@@ -39,29 +39,30 @@ impl Keys {
     }
 
     pub(super) async fn read_keyless(&mut self, format: &dyn Format) -> Result<()> {
-        for (number, indexed) in &mut self.files {
-            if !self.wants_keyless || indexed.keyless != Keyless::Unread {
-                continue;
+        let unread =
+            self.files.iter().filter(|(_, one)| self.wants_keyless && one.keyless == Keyless::Unread);
+        let (numbers, files): (Vec<u32>, Vec<Arc<File>>) =
+            unread.map(|(number, indexed)| (*number, indexed.file.clone())).unzip();
+        if files.is_empty() {
+            return Ok(());
+        }
+
+        let schema = Arc::new(iceberg::arrow::schema_to_arrow_schema(&format.state().schema)?);
+        let mut visit = |Part { file, first, batch }| {
+            let batch = conform(format.dialect(), batch, &files[file].partition, &schema)?;
+            let columns = KafkaColumns::new(&batch)?;
+
+            for (at, row) in (0..batch.num_rows()).zip(first..).filter(|(at, _)| columns.key(*at).is_none()) {
+                let id = identify_keyless(&batch, at)?;
+                self.entries
+                    .extend([(id, Entry { file: numbers[file], row, payload: Payload::Alias(id) })])?;
             }
+            Ok(())
+        };
+        read_files(format, &files, Columns::All, &mut visit).await?;
 
-            let schema = Arc::new(iceberg::arrow::schema_to_arrow_schema(&format.state().schema)?);
-            let _memory = self.memory.reserve(reading_bytes(&indexed.file)).await;
-            let mut input = Input::for_rewrite(format, &indexed.file).await?;
-            let mut rows = 0..;
-
-            while let Some(batch) = input.next().await? {
-                let batch = conform(format.dialect(), batch, &indexed.file.partition, &schema)?;
-                let columns = KafkaColumns::new(&batch)?;
-
-                for (at, row) in
-                    (0..batch.num_rows()).zip(&mut rows).filter(|(at, _)| columns.key(*at).is_none())
-                {
-                    let id = identify_keyless(&batch, at)?;
-                    self.entries.extend([(id, Entry { file: *number, row, payload: Payload::Alias(id) })])?;
-                }
-                tokio::task::yield_now().await;
-            }
-            indexed.keyless = Keyless::Indexed;
+        for number in numbers {
+            self.files.entry(number).and_modify(|indexed| indexed.keyless = Keyless::Indexed);
         }
         Ok(())
     }

@@ -12,6 +12,7 @@ mod keyless;
 mod numbered;
 mod schemas;
 mod spill;
+mod written;
 
 pub use entry::{Entry, Payload, Version};
 pub use form::{FieldSet, Form, Forms, Renames, alias};
@@ -23,12 +24,12 @@ pub use spill::SpillMap;
 use crate::{
     changes::{Position, Truncate, UNAVAILABLE},
     error::Result,
-    files::Input,
     formats::{File, Format, Positions, State},
+    reading::{Columns, Part, read_files},
     records::{KafkaColumns, is_of_identity},
     rows::{REST, SOURCE_LSN, SOURCE_TIME},
 };
-use arrow_array::{Array, cast::AsArray, types::Int64Type};
+use arrow_array::{Array, RecordBatch, cast::AsArray, types::Int64Type};
 use klamm_connect_api::MemoryBudget;
 use klamm_connect_commits::Stamp;
 use roaring::RoaringBitmap;
@@ -37,6 +38,13 @@ use std::{
     collections::{BTreeMap, HashSet},
     sync::Arc,
 };
+use written::Written;
+
+/// Removing the entries of dead files reads the whole index. So it waits until they are an eighth of it, or have come
+/// from this many versions, because a key that keeps changing gets another with each.
+const VERSIONS_PER_PRUNING: usize = 64;
+/// The index can spill between two such parts.
+const PART_ROWS: usize = 1024;
 
 /// 128 bits of SHA-256, so that the size of the index does not depend on that of the keys. Tables store digests.
 pub type Digest = [u64; 2];
@@ -62,6 +70,9 @@ pub struct Keys {
     newest: Option<(i64, usize)>,
     /// Rows without a key get entries too, from the next [`Keys::follow`] on.
     pub wants_keyless: bool,
+    pub written: Written,
+    /// For each version since the last pruning, the rows of the files that it has removed.
+    dead_rows: Vec<u64>,
 }
 
 struct IndexedFile {
@@ -76,6 +87,16 @@ struct IndexedFile {
 }
 
 impl IndexedFile {
+    fn new(file: Arc<File>) -> Self {
+        Self {
+            file,
+            forms: BTreeMap::new(),
+            unmatched: Vec::new(),
+            incomplete: RoaringBitmap::new(),
+            keyless: keyless::Keyless::Absent,
+        }
+    }
+
     fn is_live(&self, row: u32, state: &State) -> bool {
         state.deleted.get(&self.file.name).is_none_or(|deleted| !deleted.contains(u64::from(row)))
     }
@@ -94,6 +115,8 @@ impl Keys {
             forms: Forms::default(),
             truncates: Vec::new(),
             entries: SpillMap::new(memory.indexes.clone()),
+            written: Written::new(memory.buffers.clone()),
+            dead_rows: Vec::new(),
             memory,
             files: BTreeMap::new(),
             next_file: 0,
@@ -117,19 +140,12 @@ impl Keys {
     /// Reads the keys of new files, whoever has written them, and forgets the files that are gone.
     pub async fn follow(&mut self, format: &dyn Format) -> Result<()> {
         let files = &format.state().files;
-        let live: HashSet<&String> = files.iter().map(|file| &file.name).collect();
-        let before = self.files.len();
-        self.files.retain(|_, indexed| live.contains(&indexed.file.name));
-        if self.files.len() < before {
-            self.entries.prune(&|file| self.files.contains_key(&file));
-        }
+        self.forget_dead_files(files);
 
-        let known: HashSet<String> = self.files.values().map(|indexed| indexed.file.name.clone()).collect();
-        let mut new_rows = 0;
-        for file in files.iter().filter(|file| !known.contains(&file.name)) {
-            self.read(format, file).await?;
-            new_rows += file.rows as usize;
-        }
+        let known: HashSet<&String> = self.files.values().map(|indexed| &indexed.file.name).collect();
+        let new: Vec<Arc<File>> = files.iter().filter(|file| !known.contains(&file.name)).cloned().collect();
+        let new_rows: usize = new.iter().map(|file| file.rows as usize).sum();
+        self.read(format, new).await?;
         self.read_aliases(format).await?;
         self.read_keyless(format).await?;
 
@@ -147,70 +163,107 @@ impl Keys {
         self.entries.has_spilled()
     }
 
-    async fn read(&mut self, format: &dyn Format, file: &Arc<File>) -> Result<()> {
-        let state = format.state();
-        let has_changes = state.schema.field_by_name(SOURCE_LSN).is_some();
-        let number = self.next_file;
-        self.next_file += 1;
-
-        let _memory = self.memory.reserve(reading_bytes(file)).await;
-        let wanted = if has_changes { is_of_change } else { is_of_identity };
-        let mut input = Input::open(format.store(), &file.key, file.bytes, wanted).await?;
-        let mut indexed = IndexedFile {
-            file: file.clone(),
-            forms: BTreeMap::new(),
-            unmatched: Vec::new(),
-            incomplete: RoaringBitmap::new(),
-            keyless: keyless::Keyless::Absent,
+    fn forget_dead_files(&mut self, files: &[Arc<File>]) {
+        let live: HashSet<&String> = files.iter().map(|file| &file.name).collect();
+        let dead = self.files.extract_if(.., |_, indexed| !live.contains(&indexed.file.name));
+        let Some(rows) = dead.map(|(_, indexed)| indexed.file.rows).reduce(u64::saturating_add) else {
+            return;
         };
-        let mut rows = 0..;
+        self.dead_rows.push(rows);
 
-        while let Some(batch) = input.next().await? {
-            let columns = KafkaColumns::of_file(&batch, file)?;
-            let positions = [SOURCE_TIME, SOURCE_LSN]
-                .map(|name| batch.column_by_name(name)?.as_primitive_opt::<Int64Type>());
-            let rests = batch.column_by_name(REST).and_then(|rests| rests.as_string_opt::<i32>());
+        let live_rows: u64 = files.iter().map(|file| file.rows).sum();
+        if self.dead_rows.len() >= VERSIONS_PER_PRUNING || 8 * self.dead_rows.iter().sum::<u64>() >= live_rows
+        {
+            self.entries.prune(&|file| self.files.contains_key(&file));
+            self.dead_rows.clear();
+        }
+    }
 
-            let mut entries = Vec::with_capacity(batch.num_rows());
-            for (at, row) in (0..batch.num_rows()).zip(&mut rows) {
-                if !indexed.is_live(row, state) {
-                    continue;
-                }
-                let Some(key) = columns.key(at) else {
-                    indexed.keyless = keyless::Keyless::Unread;
-                    continue;
-                };
-                if rests.is_some_and(|rests| rests.value(at).contains(UNAVAILABLE)) {
-                    indexed.incomplete.insert(row);
-                }
+    /// After a failure, none of the files counts as indexed.
+    async fn read(&mut self, format: &dyn Format, files: Vec<Arc<File>>) -> Result<()> {
+        let state = format.state();
+        let mut new: Vec<(u32, IndexedFile)> =
+            (self.next_file..).zip(files.iter().cloned().map(IndexedFile::new)).collect();
+        self.next_file += files.len() as u32;
 
-                let record = columns.identity(at);
-                let stamp = record.map_or(Stamp::new(0, None), |record| record.stamp);
-                let next = state.progress.offsets.get(&stamp.partition);
-                let is_ahead = record.zip(next).is_some_and(|(record, next)| record.offset >= *next);
-                let [time_ms, lsn] = positions.map(|column| {
-                    column.filter(|cells| cells.is_valid(at)).map_or(0, |cells| cells.value(at))
-                });
+        let mut unread = Vec::new();
+        for (index, file) in files.iter().enumerate() {
+            let Some(batches) = self.written.take(&file.key) else {
+                unread.push(index);
+                continue;
+            };
 
-                let version = Version { stamp, position: Position { time_ms, lsn }, is_ahead };
-                entries
-                    .push((digest(&[key]), Entry { file: number, row, payload: Payload::Version(version) }));
-
-                let form = if has_changes { self.forms.of_event(key) } else { self.forms.of_record(key) };
-                if let Some(form) = form {
-                    indexed.forms.entry(form).or_default().insert(row);
-                    self.newest = self.newest.max(Some((stamp.time_ms, form)));
+            let mut first = 0;
+            for batch in batches {
+                for start in (0..batch.num_rows()).step_by(PART_ROWS) {
+                    let rows = PART_ROWS.min(batch.num_rows() - start);
+                    self.index(state, &mut new[index], first, &batch.slice(start, rows))?;
+                    first += rows as u32;
+                    tokio::task::yield_now().await;
                 }
             }
-            self.entries.extend(entries)?;
-            tokio::task::yield_now().await;
+            klamm_types::invariant("the index has all rows of a new file", u64::from(first) == file.rows);
         }
 
-        for rows in indexed.forms.values_mut() {
-            rows.optimize();
+        let has_changes = state.schema.field_by_name(SOURCE_LSN).is_some();
+        let wanted = Columns::Only(if has_changes { is_of_change } else { is_of_identity });
+        let stored: Vec<Arc<File>> = unread.iter().map(|index| files[*index].clone()).collect();
+        let mut visit = |part: Part| self.index(state, &mut new[unread[part.file]], part.first, &part.batch);
+        read_files(format, &stored, wanted, &mut visit).await?;
+
+        for (number, mut indexed) in new {
+            for rows in indexed.forms.values_mut() {
+                rows.optimize();
+            }
+            self.files.insert(number, indexed);
         }
-        self.files.insert(number, indexed);
         Ok(())
+    }
+
+    /// `first` is the position of the batch in the file.
+    fn index(
+        &mut self,
+        state: &State,
+        (number, indexed): &mut (u32, IndexedFile),
+        first: u32,
+        batch: &RecordBatch,
+    ) -> Result<()> {
+        let has_changes = state.schema.field_by_name(SOURCE_LSN).is_some();
+        let columns = KafkaColumns::of_file(batch, &indexed.file)?;
+        let positions =
+            [SOURCE_TIME, SOURCE_LSN].map(|name| batch.column_by_name(name)?.as_primitive_opt::<Int64Type>());
+        let rests = batch.column_by_name(REST).and_then(|rests| rests.as_string_opt::<i32>());
+
+        let mut entries = Vec::with_capacity(batch.num_rows());
+        for (at, row) in (0..batch.num_rows()).zip(first..) {
+            if !indexed.is_live(row, state) {
+                continue;
+            }
+            let Some(key) = columns.key(at) else {
+                indexed.keyless = keyless::Keyless::Unread;
+                continue;
+            };
+            if rests.is_some_and(|rests| rests.value(at).contains(UNAVAILABLE)) {
+                indexed.incomplete.insert(row);
+            }
+
+            let record = columns.identity(at);
+            let stamp = record.map_or(Stamp::new(0, None), |record| record.stamp);
+            let next = state.progress.offsets.get(&stamp.partition);
+            let is_ahead = record.zip(next).is_some_and(|(record, next)| record.offset >= *next);
+            let [time_ms, lsn] = positions
+                .map(|column| column.filter(|cells| cells.is_valid(at)).map_or(0, |cells| cells.value(at)));
+
+            let version = Version { stamp, position: Position { time_ms, lsn }, is_ahead };
+            entries.push((digest(&[key]), Entry { file: *number, row, payload: Payload::Version(version) }));
+
+            let form = if has_changes { self.forms.of_event(key) } else { self.forms.of_record(key) };
+            if let Some(form) = form {
+                indexed.forms.entry(form).or_default().insert(row);
+                self.newest = self.newest.max(Some((stamp.time_ms, form)));
+            }
+        }
+        self.entries.extend(entries)
     }
 
     fn is_live(&self, entry: &Entry, state: &State) -> bool {
@@ -285,7 +338,11 @@ fn is_of_change(path: &[String]) -> bool {
     is_of_identity(path) || path == [SOURCE_TIME] || path == [SOURCE_LSN] || path == [REST]
 }
 
-/// A row group can be the whole file, and its pages are decompressed one by one.
-pub fn reading_bytes(file: &File) -> usize {
-    file.bytes as usize + (2 << 20)
+/// Returns the columns that the index would read from the file of these rows.
+pub fn indexed_columns(batch: &RecordBatch) -> Result<RecordBatch> {
+    let wanted = if batch.column_by_name(SOURCE_LSN).is_some() { is_of_change } else { is_of_identity };
+    let fields = batch.schema_ref().fields().iter().enumerate();
+    let columns = fields.filter(|(_, field)| wanted(std::slice::from_ref(field.name())));
+
+    Ok(batch.project(&Vec::from_iter(columns.map(|(at, _)| at)))?)
 }

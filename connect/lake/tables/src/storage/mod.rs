@@ -11,7 +11,10 @@ use crate::error::{Failure, Result};
 use async_trait::async_trait;
 use klamm_bucket::Options;
 use klamm_world::Objects;
-use std::{sync::Arc, time::Duration};
+use std::{
+    sync::Arc,
+    time::{Duration, Instant},
+};
 use tokio::sync::Mutex;
 
 const TRIAL_MAX: Duration = Duration::from_secs(15);
@@ -29,6 +32,8 @@ pub struct Storage {
     /// `None` if only the worker's keys are used.
     issuer: Option<Box<dyn Issuer>>,
     lease: Mutex<Lease>,
+    /// It is locked during a renewal, so that the requests in flight share one.
+    renewed_at: Mutex<Instant>,
     allows_deletion: bool,
 }
 
@@ -47,7 +52,8 @@ pub struct Target {
 impl Storage {
     pub fn new(own: Own, grant: Grant) -> Self {
         let allows_deletion = grant.allows_deletion(&own);
-        Self { own, issuer: None, lease: Mutex::new(Lease { grant, opened: Vec::new() }), allows_deletion }
+        let lease = Mutex::new(Lease { grant, opened: Vec::new() });
+        Self { own, issuer: None, lease, renewed_at: Mutex::new(Instant::now()), allows_deletion }
     }
 
     /// Prefers the keys of the grant to those of the worker.
@@ -77,12 +83,21 @@ impl Storage {
         location.service != Service::S3 || (self.allows_deletion && !location.is_in_table_bucket())
     }
 
-    /// Returns false if there is nobody to ask for new keys.
-    pub async fn renew(&self) -> Result<bool> {
-        let Some(issuer) = &self.issuer else { return Ok(false) };
+    /// Replaces the keys of a request that began at `began`. Returns false if there is nobody to ask for new ones.
+    pub async fn renew(&self, began: Instant) -> Result<bool> {
+        let mut renewed_at = self.renewed_at.lock().await;
+        if *renewed_at <= began {
+            self.replace_lease(&mut renewed_at).await?;
+        }
+        Ok(self.issuer.is_some())
+    }
+
+    async fn replace_lease(&self, renewed_at: &mut Instant) -> Result<()> {
+        let Some(issuer) = &self.issuer else { return Ok(()) };
         let grant = issuer.issue().await?;
         *self.lease.lock().await = Lease { grant, opened: Vec::new() };
-        Ok(true)
+        *renewed_at = Instant::now();
+        Ok(())
     }
 
     pub async fn open(&self, url: &str) -> Result<Target> {
@@ -94,8 +109,9 @@ impl Storage {
             return Ok(Target { objects, key: name.to_owned() });
         }
 
+        let mut renewed_at = self.renewed_at.lock().await;
         let is_due = crate::now_ms() >= self.lease.lock().await.grant.renewal_ms;
-        if is_due && let Err(failure) = self.renew().await {
+        if is_due && let Err(failure) = self.replace_lease(&mut renewed_at).await {
             tracing::warn!(%failure, "the catalog gives no new keys; the table goes on with the old ones");
             self.lease.lock().await.grant.renewal_ms = crate::now_ms() + RENEWAL_PAUSE_MS;
         }

@@ -83,6 +83,42 @@ async fn only_rounding_that_nobody_has_chosen_is_counted() {
     }
 }
 
+/// Commits a record as Avro's converter gives it to a transform, with or without `timestamp-micros`.
+async fn write_micros(memory: &Arc<Memory>, mode: &str, has_hint: bool) -> Writer {
+    use klamm_connect_core::{
+        Kind, Schema,
+        logical::{Meaning, Unit},
+    };
+    let hint = has_hint.then_some(Meaning::Instant(Unit::Micros));
+    let slot = Slot::new("at", Shape::of(&Schema { hint, ..Schema::of(Kind::Int64) }));
+    let mut row = Typed { shape: Shape::Struct([slot].into()), value: parse(br#"{"at":1000001}"#).unwrap() };
+    row.shape.apply(&mut row.value);
+
+    let mut writer = open(&configured(memory, ("table.mode", mode))).await.unwrap();
+    let offset = writer.progress.offsets[&0];
+    let key = offset.to_string();
+    let envelope = Envelope { offset, key: Some(key.as_bytes()), ..Envelope::default() };
+    while writer.push(&envelope, Ok(Content::of(Some(&row), None)), None).unwrap().is_some() {
+        writer.commit().await.unwrap();
+    }
+    writer.commit().await.unwrap();
+    writer
+}
+
+#[tokio::test(start_paused = true)]
+async fn converted_microseconds_are_a_timestamp_unless_the_column_has_numbers() {
+    for mode in ["append", "upsert"] {
+        let writer = write_micros(&Arc::default(), mode, true).await;
+        assert_eq!(column(&writer, "at").await, [r#""1970-01-01T00:00:01.000001Z""#], "{mode}");
+
+        let memory = Arc::default();
+        write_micros(&memory, mode, false).await;
+        let writer = write_micros(&memory, mode, true).await;
+        assert_eq!(column(&writer, "at").await, ["1000001", "1000001"], "{mode}");
+        assert!(writer.table.evolution.remarks.read().damage.misfits.is_empty());
+    }
+}
+
 #[test]
 fn a_corrected_cell_comes_before_its_overflow() {
     for (cell, rest, wanted) in [

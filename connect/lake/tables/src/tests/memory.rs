@@ -20,6 +20,9 @@ pub struct Inner {
     pub seed: u64,
     pub has_faults: bool,
     pub written_bytes: usize,
+    pub requests: u64,
+    /// Replaces the random delay.
+    pub latency_ms: Option<u64>,
     late: Vec<(String, Bytes, When)>,
     /// The number of calls that fail next.
     outage: u64,
@@ -77,8 +80,10 @@ impl Memory {
     ) -> Result<T, ObjectError> {
         let longest = if self.inner().one_in(60) { 20_000 } else { 20 };
         let delay = self.inner().below(longest);
+        let delay = self.inner().latency_ms.unwrap_or(delay);
         tokio::time::sleep(Duration::from_millis(delay)).await;
         let mut inner = self.inner();
+        inner.requests += 1;
         if !inner.late.is_empty() && inner.one_in(25) {
             let write = inner.late.remove(0);
             let _ = inner.apply(write);

@@ -3,6 +3,7 @@
 mod changes;
 mod columns;
 mod copies;
+mod costs;
 mod engines;
 mod evolution;
 mod faults;

@@ -184,6 +184,11 @@ impl<'a> Consumer<'a> {
         self.rest.is_none() && self.input.reading() == Reading::CaughtUp
     }
 
+    /// Reads nothing for this time, or until the task must stop or join.
+    pub async fn rest(&mut self, pause: Duration) {
+        self.run.stop.run_until_cancelled(self.input.rest(pause)).await;
+    }
+
     pub async fn must_join(&mut self) -> Result<bool> {
         self.check_ownership()?;
         if self.has_forked || self.input.standing() != Standing::Member {

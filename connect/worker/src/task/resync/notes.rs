@@ -400,6 +400,13 @@ pub fn read(worker: &Worker) -> Arc<Board> {
     board.clone()
 }
 
+/// Returns when [`read`] has the next change of the offsets, among which the notes are, and otherwise after `patience`.
+pub async fn await_change<T>(offsets: &mut tokio::sync::watch::Receiver<T>, patience: Duration) {
+    if tokio::time::timeout(patience, offsets.changed()).await.is_ok() {
+        tokio::time::sleep(REFRESH_INTERVAL).await;
+    }
+}
+
 /// The next [`read`] has all that any worker has written before this call.
 pub async fn catch_up(worker: &Worker) -> Result<()> {
     worker.offsets.table.catch_up().await?;

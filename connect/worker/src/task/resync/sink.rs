@@ -36,6 +36,8 @@ use tokio::time::sleep;
 /// A row takes about five bytes, so this allows the sets of rows two fifths of the worker's memory limit.
 const WORK_BYTES_PER_ROW: usize = 3;
 const RETRY_PAUSE: Duration = Duration::from_secs(5);
+/// The time between two rounds while there is no work and no note changes.
+const QUIET_PAUSE: Duration = Duration::from_secs(5);
 /// After this many interruptions in a row, a resync fails a health check, and goes on trying.
 const QUIET_ATTEMPTS: u32 = 3;
 /// A sink never reaches the end of a snapshot that its topic has lost. Finding that out takes a dozen requests.
@@ -129,6 +131,8 @@ impl<'a> CopyKeeper<'a> {
     async fn watch(&self) -> Error {
         let sink = &self.run.job.connector;
         let mut known: Option<BTreeSet<(String, String)>> = None;
+        let mut offsets = self.run.worker.offsets.table.watch();
+        offsets.mark_changed();
         loop {
             let board = notes::read(&self.run.worker);
             let mut has_work = false;
@@ -180,7 +184,11 @@ impl<'a> CopyKeeper<'a> {
                 }
             }
             known = Some(clean);
-            sleep(REFRESH_INTERVAL).await;
+            if has_work {
+                sleep(REFRESH_INTERVAL).await;
+            } else {
+                notes::await_change(&mut offsets, QUIET_PAUSE).await;
+            }
         }
     }
 
@@ -213,6 +221,7 @@ impl<'a> CopyKeeper<'a> {
     async fn work(&self) -> Error {
         let mut attempts = BTreeMap::new();
         let mut upkeeper = Upkeeper::new(self);
+        let mut offsets = self.run.worker.offsets.table.watch();
         sleep(REFRESH_INTERVAL).await;
         loop {
             match self.work_once(&mut attempts, &mut upkeeper).await {
@@ -225,6 +234,9 @@ impl<'a> CopyKeeper<'a> {
                 Ok(true) => tokio::task::yield_now().await,
                 Ok(false) => {
                     sleep(REFRESH_INTERVAL).await;
+                    if !self.has_work.load(Relaxed) {
+                        notes::await_change(&mut offsets, QUIET_PAUSE).await;
+                    }
                     self.rounds.fetch_add(1, Relaxed);
                 }
             }

@@ -26,16 +26,17 @@ impl ForeignCommits {
         last: i64,
         now_ms: i64,
     ) -> Result<HashSet<String>> {
-        for (version, modified_ms) in
-            listing.commits.range(self.unread..).take_while(|(one, _)| **one <= last)
-        {
-            let actions = log::read_commit(store, *version).await?;
-            if !log::is_own(&actions) {
-                let time_ms = actions.iter().find_map(|action| action["commitInfo"]["timestamp"].as_i64());
-                self.times_ms.insert(*version, time_ms.unwrap_or(*modified_ms));
-            }
-            self.unread = version + 1;
-        }
+        let read = |version: i64| async move {
+            let actions = log::read_commit(store, version).await?;
+            let time_ms = actions.iter().find_map(|action| action["commitInfo"]["timestamp"].as_i64());
+            Ok((!log::is_own(&actions)).then(|| (version, time_ms.unwrap_or(listing.commits[&version]))))
+        };
+        let unread = listing.commits.range(self.unread..).map(|(version, _)| *version);
+        let unread: Vec<i64> = unread.take_while(|version| *version <= last).collect();
+        let next = unread.last().map_or(self.unread, |version| version + 1);
+
+        self.times_ms.extend(store.overlap(unread, |_| 0, read).await?.into_iter().flatten());
+        self.unread = next;
         self.times_ms.retain(|_, time_ms| now_ms - *time_ms < RETENTION_MS);
 
         let mut keys = HashSet::new();

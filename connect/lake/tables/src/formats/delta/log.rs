@@ -4,6 +4,7 @@ use super::{checkpoint, schema, vectors::Vector};
 use crate::{
     error::{Failure, Result},
     formats::{Demands, File, Partition, State},
+    overlap::IN_FLIGHT,
     store::Store,
 };
 use klamm_connect_commits::Progress;
@@ -118,12 +119,17 @@ impl Log {
         if let Some((version, parts)) = listing.checkpoints.range(self.version + 1..).next_back() {
             *self = Self::at_checkpoint(store, *version, parts).await?;
         }
-        for version in self.version + 1..=newest {
-            let actions = read_commit(store, version).await?;
-            if is_own(&actions) {
-                self.own_version = version;
+        while self.version < newest {
+            let versions = Vec::from_iter((self.version + 1..=newest).take(IN_FLIGHT));
+            let commits =
+                store.overlap(versions.clone(), |_| 0, |version| read_commit(store, version)).await?;
+
+            for (version, actions) in versions.into_iter().zip(commits) {
+                if is_own(&actions) {
+                    self.own_version = version;
+                }
+                self.apply(version, actions)?;
             }
-            self.apply(version, actions)?;
         }
         Ok(())
     }

@@ -226,6 +226,7 @@ impl Format for Delta {
         }
 
         let now_ms = crate::now_ms();
+        let mark = self.mark();
         let operation = if change.is_merge { "OPTIMIZE" } else { "STREAMING UPDATE" };
         let is_blind = change.removed.is_empty() && !change.progress.upserts;
         let about = json!({
@@ -239,9 +240,8 @@ impl Format for Delta {
         actions.extend(self.describe(change, now_ms));
         actions.extend(self.transactions(&change.progress));
         actions.extend(change.added.iter().map(|new| add(new, change, now_ms)));
-        actions.extend(
-            vectors::write(&self.store, &self.mark(), &self.log, &self.state, &change.deleted).await?,
-        );
+        actions
+            .extend(self.vectors.write(&self.store, &mark, &self.log, &self.state, &change.deleted).await?);
         for name in change.removed.iter().map(|file| &file.name).chain(change.deleted.keys()) {
             actions.push(remove(&self.log.add_action(name)?, change, now_ms));
         }
@@ -274,9 +274,8 @@ impl Format for Delta {
         }
 
         let cut = self.first_needed(files_ms.max(self.log.log_retention_ms()), now_ms);
-        for key in self.listing.keys_before(cut).filter(|key| !needed.contains(*key)) {
-            self.store.delete(key).await?;
-        }
+        let old = self.listing.keys_before(cut).filter(|key| !needed.contains(*key)).cloned().collect();
+        self.store.delete_all(old).await?;
         Ok(needed)
     }
 

@@ -11,7 +11,7 @@ use bytes::BufMut;
 use roaring::RoaringTreemap;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use uuid::Uuid;
 
 pub const FIELD: &str = "deletionVector";
@@ -97,65 +97,67 @@ impl Vector {
     }
 }
 
-/// The vectors of the current version. They never change, so each is read once.
+/// The vectors of the current version. They never change, so each is read at most once.
 #[derive(Default)]
 pub struct Vectors(HashMap<Vector, RoaringTreemap>);
 
 impl Vectors {
     pub async fn follow(&mut self, store: &Store, log: &Log) -> Result<Positions> {
-        let mut known = std::mem::take(&mut self.0);
-        let mut positions = Positions::new();
-
-        for (path, vector) in &log.vectors {
+        let read = |(path, vector): (String, Vector)| async move {
             let damaged =
-                || Failure::Unexpected(format!("the deletion vector of {} is damaged", store.url(path)));
-            let rows = match known.remove(vector) {
-                Some(rows) => rows,
-                None => vector.read(store).await?.ok_or_else(damaged)?,
+                || Failure::Unexpected(format!("the deletion vector of {} is damaged", store.url(&path)));
+            let rows = vector.read(store).await?.ok_or_else(damaged)?;
+            Ok((vector, rows))
+        };
+        let new = log.vectors.iter().filter(|(_, vector)| !self.0.contains_key(vector));
+        let new = new.map(|(path, vector)| (path.clone(), vector.clone())).collect();
+        self.0.extend(store.overlap(new, |_| 0, read).await?);
+
+        let live: HashSet<&Vector> = log.vectors.values().collect();
+        self.0.retain(|vector, _| live.contains(vector));
+        Ok(log.vectors.iter().map(|(path, vector)| (path.clone(), self.0[vector].clone())).collect())
+    }
+
+    /// Stores the new vectors in one file, and returns the actions that add the data files again with them.
+    pub async fn write(
+        &mut self,
+        store: &Store,
+        mark: &Mark,
+        log: &Log,
+        state: &State,
+        deleted: &Positions,
+    ) -> Result<Vec<Value>> {
+        let uuid = Uuid::parse_str(&mark.new_uuid()).expect("a mark has hexadecimal digits");
+        let mut file = vec![FILE_VERSION];
+        let mut actions = Vec::new();
+
+        for (path, rows) in deleted {
+            let rows: RoaringTreemap = state.deleted.get(path).into_iter().flatten().chain(rows).collect();
+            let mut bitmap = MAGIC.to_vec();
+            rows.serialize_into(&mut bitmap).expect("a vector takes all bytes");
+
+            let mut add = log.add_action(path)?;
+            add["stats"] = super::statistics::loosen(add["stats"].as_str().unwrap_or_default())?.into();
+            add["dataChange"] = true.into();
+            let vector = Vector {
+                storage_type: "u".to_owned(),
+                path_or_inline_dv: format!("{FOLDER}{}", to_z85(uuid.as_bytes())),
+                offset: Some(file.len() as u32),
+                size_in_bytes: bitmap.len() as u32,
+                cardinality: rows.len(),
             };
-            positions.insert(path.clone(), rows.clone());
-            self.0.insert(vector.clone(), rows);
+            add[FIELD] = serde_json::to_value(&vector)?;
+            actions.push(json!({"add": add}));
+            self.0.insert(vector, rows);
+
+            file.put_u32(bitmap.len() as u32);
+            file.put_slice(&bitmap);
+            file.put_u32(crc32fast::hash(&bitmap));
         }
-        Ok(positions)
+
+        if !actions.is_empty() {
+            store.put(&format!("{FOLDER}/deletion_vector_{uuid}.bin"), file).await?;
+        }
+        Ok(actions)
     }
-}
-
-/// Stores the new vectors in one file, and returns the actions that add the data files again with them.
-pub async fn write(
-    store: &Store,
-    mark: &Mark,
-    log: &Log,
-    state: &State,
-    deleted: &Positions,
-) -> Result<Vec<Value>> {
-    let uuid = Uuid::parse_str(&mark.new_uuid()).expect("a mark has hexadecimal digits");
-    let mut file = vec![FILE_VERSION];
-    let mut actions = Vec::new();
-
-    for (path, rows) in deleted {
-        let rows: RoaringTreemap = state.deleted.get(path).into_iter().flatten().chain(rows).collect();
-        let mut bitmap = MAGIC.to_vec();
-        rows.serialize_into(&mut bitmap).expect("a vector takes all bytes");
-
-        let mut add = log.add_action(path)?;
-        add["stats"] = super::statistics::loosen(add["stats"].as_str().unwrap_or_default())?.into();
-        add["dataChange"] = true.into();
-        add[FIELD] = serde_json::to_value(Vector {
-            storage_type: "u".to_owned(),
-            path_or_inline_dv: format!("{FOLDER}{}", to_z85(uuid.as_bytes())),
-            offset: Some(file.len() as u32),
-            size_in_bytes: bitmap.len() as u32,
-            cardinality: rows.len(),
-        })?;
-        actions.push(json!({"add": add}));
-
-        file.put_u32(bitmap.len() as u32);
-        file.put_slice(&bitmap);
-        file.put_u32(crc32fast::hash(&bitmap));
-    }
-
-    if !actions.is_empty() {
-        store.put(&format!("{FOLDER}/deletion_vector_{uuid}.bin"), file).await?;
-    }
-    Ok(actions)
 }

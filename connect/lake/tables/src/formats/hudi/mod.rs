@@ -264,10 +264,16 @@ impl Format for Hudi {
         let mut old: Vec<String> =
             self.versions().filter(|old| old + KEPT_COMMITS < self.state.version).map(entry_key).collect();
         let instants = self.instants();
+        let mut completed = Vec::new();
         for (time, _) in &instants[..instants.len().saturating_sub(KEPT_INSTANTS)] {
-            old.extend(timeline::STEPS.map(|step| format!(".hoodie/{time}.{step}")));
+            let [requested, inflight, commit] = timeline::STEPS.map(|step| format!(".hoodie/{time}.{step}"));
+            old.extend([requested, inflight]);
+            completed.push(commit);
         }
-        for key in old {
+        self.store.delete_all(old).await?;
+
+        // A gap in the timeline, or an instant that seems unfinished, would hide the files of that commit.
+        for key in completed {
             self.store.delete(&key).await?;
         }
 

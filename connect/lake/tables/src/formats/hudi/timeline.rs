@@ -34,14 +34,23 @@ pub async fn publish(store: &Store, name: &str, entry: &Entry, listed: &BTreeSet
     store.put(&requested, "").await?;
     store.put(&inflight, "").await?;
     let staged = || entry.slices.iter().filter_map(|slice| Some((slice, slice.staged.as_ref()?)));
+
+    let instant = &instant;
+    let copy = |index: usize| async move {
+        let slice = &entry.slices[index];
+        let Some(staged) = &slice.staged else { return Ok(()) };
+        if staged.previous_instant.is_none() {
+            let about = format!("commitTime={instant}\npartitionDepth={}\n", slice.partition.len());
+            store.offer(&format!("{}.hoodie_partition_metadata", slice.folder()), about).await?;
+        }
+        store.put(&slice.key(), store.get(&staged.key).await?).await
+    };
+    let new = (0..entry.slices.len()).filter(|index| entry.slices[*index].staged.is_some()).collect();
+    store.overlap(new, |index: &usize| 2 * entry.slices[*index].bytes as usize, copy).await?;
+
     let mut written: BTreeMap<String, Vec<Value>> = BTreeMap::new();
     for (slice, staged) in staged() {
         let folder = slice.folder();
-        if staged.previous_instant.is_none() {
-            let about = format!("commitTime={instant}\npartitionDepth={}\n", slice.partition.len());
-            store.offer(&format!("{folder}.hoodie_partition_metadata"), about).await?;
-        }
-        store.put(&slice.key(), store.get(&staged.key).await?).await?;
         written.entry(folder.trim_end_matches('/').to_owned()).or_default().push(json!({
             "fileId": slice.group,
             "path": slice.key(),
@@ -64,10 +73,9 @@ pub async fn publish(store: &Store, name: &str, entry: &Entry, listed: &BTreeSet
         "operationType": "INSERT",
     });
     store.put(&completed, commit.to_string()).await?;
-    for (_, staged) in staged() {
-        store.delete(&staged.key).await?;
-    }
-    Ok(())
+
+    let keys = staged().map(|(_, staged)| staged.key.clone()).collect();
+    store.delete_all(keys).await
 }
 
 /// A table without files can still get partitions. The first write has a condition, so it cannot undo that if it is

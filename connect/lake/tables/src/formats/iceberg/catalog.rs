@@ -127,9 +127,8 @@ impl Catalog for Folder {
 
     async fn expire(&self, current: &Loaded) -> Result<()> {
         let kept = super::retention::metadata_files(&current.metadata).max(KEPT_VERSIONS);
-        for version in self.versions().await?.into_iter().filter(|old| current.version - old > kept) {
-            self.0.delete(&key(version)).await?;
-        }
-        Ok(())
+        let old = self.versions().await?.into_iter().filter(|old| current.version - old > kept);
+        let keys = old.map(key).collect();
+        self.0.delete_all(keys).await
     }
 }

@@ -4,6 +4,7 @@ use crate::{
     error::Result,
     files::{Input, Output},
     formats::{Change, File, NewFile, Partition, Positions, State},
+    reading::reading_bytes,
     store::Store,
     sweep::Mark,
 };
@@ -17,6 +18,7 @@ use iceberg::{
         PrimitiveType, Schema, Snapshot, TableMetadata, Type,
     },
 };
+use parking_lot::Mutex;
 use std::{
     collections::{BTreeMap, HashMap, HashSet},
     sync::Arc,
@@ -27,6 +29,8 @@ const MANIFESTS_PER_MERGE: usize = 16;
 const FULL_MANIFEST: usize = 200;
 /// This many files of deletes in one partition become one.
 const DELETES_PER_MERGE: usize = 8;
+/// The memory for a manifest list, or for the encoders of a file of deletes.
+const SMALL_WORK_BYTES: usize = 1 << 20;
 
 /// The manifests of the current snapshot. Files never change, so each is read once.
 #[derive(Default)]
@@ -36,6 +40,13 @@ pub struct Manifests {
     entries: HashMap<String, Vec<(DataContentType, Arc<File>)>>,
     /// The content of each file of position deletes.
     deletes: HashMap<String, (Arc<File>, Positions)>,
+    /// That of the files of the last offer, by their names.
+    offered: Mutex<HashMap<String, Positions>>,
+}
+
+/// Estimates the memory of a manifest's entries, which its file has compressed.
+fn decoded_bytes(manifest: &ManifestFile) -> usize {
+    usize::try_from(manifest.manifest_length).unwrap_or(0).saturating_mul(32)
 }
 
 async fn read_list(store: &Store, snapshot: &Snapshot) -> Result<Vec<ManifestFile>> {
@@ -54,6 +65,12 @@ async fn read_manifest(store: &Store, manifest: &ManifestFile) -> Result<Vec<Man
         entry
     };
     Ok(entries.into_iter().filter(|entry| entry.is_alive()).map(Arc::unwrap_or_clone).map(inherit).collect())
+}
+
+/// The caller has the memory for all entries.
+async fn read_manifests(store: &Store, manifests: Vec<ManifestFile>) -> Result<Vec<ManifestEntry>> {
+    let read = |manifest: ManifestFile| async move { read_manifest(store, &manifest).await };
+    Ok(store.overlap(manifests, |_| 0, read).await?.into_iter().flatten().collect())
 }
 
 async fn read_deletes(store: &Store, file: &File) -> Result<Positions> {
@@ -99,18 +116,31 @@ async fn write_deletes(
 
 /// The keys of all files that a snapshot has.
 pub async fn needed(store: &Store, metadata: &TableMetadata) -> Result<HashSet<String>> {
-    let mut needed = HashSet::new();
-    for snapshot in metadata.snapshots() {
-        needed.insert(store.key(snapshot.manifest_list())?);
-        for manifest in read_list(store, snapshot).await? {
-            if needed.insert(store.key(&manifest.manifest_path)?) {
-                for entry in read_manifest(store, &manifest).await? {
-                    needed.insert(store.key(entry.file_path())?);
-                }
-            }
-        }
-    }
+    // Most manifests and files are in many snapshots, so the results are joined as they come.
+    let manifests = &Mutex::new(HashMap::new());
+    let keys = &Mutex::new(HashSet::new());
 
+    let add_list = |snapshot: Arc<Snapshot>| async move {
+        keys.lock().insert(store.key(snapshot.manifest_list())?);
+        for manifest in read_list(store, &snapshot).await? {
+            manifests.lock().insert(manifest.manifest_path.clone(), manifest);
+        }
+        Ok(())
+    };
+    let snapshots = metadata.snapshots().cloned().collect();
+    store.overlap(snapshots, |_| SMALL_WORK_BYTES, add_list).await?;
+
+    let add_manifest = |manifest: ManifestFile| async move {
+        keys.lock().insert(store.key(&manifest.manifest_path)?);
+        for entry in read_manifest(store, &manifest).await? {
+            keys.lock().insert(store.key(entry.file_path())?);
+        }
+        Ok(())
+    };
+    let manifests = std::mem::take(&mut *manifests.lock()).into_values().collect();
+    store.overlap(manifests, decoded_bytes, add_manifest).await?;
+
+    let mut needed = std::mem::take(&mut *keys.lock());
     let statistics = metadata.statistics_iter().map(|file| &file.statistics_path);
     let of_partitions = metadata.partition_statistics_iter().map(|file| &file.statistics_path);
     needed.extend(statistics.chain(of_partitions).filter_map(|url| store.key(url).ok()));
@@ -119,10 +149,13 @@ pub async fn needed(store: &Store, metadata: &TableMetadata) -> Result<HashSet<S
 
 /// The content of one new manifest.
 #[derive(Default)]
-struct Draft<'a> {
-    added: Vec<&'a NewFile>,
-    sources: Vec<&'a ManifestFile>,
+struct Draft {
+    added: Vec<DataFile>,
+    sources: Vec<ManifestFile>,
 }
+
+/// True for a manifest of deletes, and the id of its partition spec.
+type Kind = (bool, i32);
 
 impl Manifests {
     /// Gives `state` the files and the deleted rows of the current snapshot.
@@ -131,24 +164,37 @@ impl Manifests {
         if let Some(snapshot) = metadata.current_snapshot() {
             self.current = read_list(store, snapshot).await?;
         }
+
+        let is_new = |manifest: &&ManifestFile| !known.entries.contains_key(&manifest.manifest_path);
+        let new = self.current.iter().filter(is_new).cloned().collect();
+        let describe = |manifest: ManifestFile| async move {
+            let entries = Self::describe(store, &manifest).await?;
+            Ok((manifest.manifest_path, entries))
+        };
+        known.entries.extend(store.overlap(new, decoded_bytes, describe).await?);
+
+        let mut unread = Vec::new();
         for manifest in &self.current {
-            let entries = match known.entries.remove(&manifest.manifest_path) {
-                Some(entries) => entries,
-                None => Self::describe(store, manifest).await?,
-            };
+            let Some(entries) = known.entries.remove(&manifest.manifest_path) else { continue };
             for (content, file) in &entries {
-                match (content, known.deletes.remove(&file.name)) {
+                let offered = known.offered.get_mut().remove(&file.name);
+                let positions = known.deletes.remove(&file.name).map(|(_, positions)| positions).or(offered);
+                match (content, positions) {
                     (DataContentType::Data, _) => state.files.push(file.clone()),
                     (DataContentType::EqualityDeletes, _) => state.is_rewritable = false,
-                    (_, Some(deletes)) => drop(self.deletes.insert(file.name.clone(), deletes)),
-                    (_, None) => drop(
-                        self.deletes
-                            .insert(file.name.clone(), (file.clone(), read_deletes(store, file).await?)),
-                    ),
+                    (_, Some(rows)) => drop(self.deletes.insert(file.name.clone(), (file.clone(), rows))),
+                    (_, None) => unread.push(file.clone()),
                 }
             }
             self.entries.insert(manifest.manifest_path.clone(), entries);
         }
+
+        let read = |file: Arc<File>| async move {
+            let positions = read_deletes(store, &file).await?;
+            Ok((file.name.clone(), (file, positions)))
+        };
+        self.deletes.extend(store.overlap(unread, |file| reading_bytes(file), read).await?);
+
         for (name, rows) in self.deletes.values().flat_map(|(_, positions)| positions) {
             *state.deleted.entry(name.clone()).or_default() |= rows;
         }
@@ -157,12 +203,8 @@ impl Manifests {
 
     /// The descriptions of the current files, by their names.
     pub async fn descriptions(&self, store: &Store) -> Result<HashMap<String, DataFile>> {
-        let mut all = HashMap::new();
-        for manifest in &self.current {
-            let entries = read_manifest(store, manifest).await?.into_iter();
-            all.extend(entries.map(|entry| (entry.file_path().to_owned(), entry.data_file)));
-        }
-        Ok(all)
+        let all = read_manifests(store, self.current.clone()).await?.into_iter();
+        Ok(all.map(|entry| (entry.file_path().to_owned(), entry.data_file)).collect())
     }
 
     /// A file in another format than Parquet is treated like an equality delete: it stops merges.
@@ -221,11 +263,15 @@ impl Manifests {
                 }
             }
         }
-        let mut written = Vec::new();
-        for (partition, positions) in fresh {
-            written.extend(write_deletes(store, mark, partition, &positions).await?);
-        }
-        Ok(written)
+
+        self.offered.lock().clear();
+        let write = |(partition, positions): (Partition, Positions)| async move {
+            let written = write_deletes(store, mark, &partition, &positions).await?;
+            self.offered.lock().extend(written.as_ref().map(|new| (new.file.name.clone(), positions)));
+            Ok(written)
+        };
+        let fresh = fresh.into_iter().map(|(partition, positions)| (partition.clone(), positions)).collect();
+        Ok(store.overlap(fresh, |_| SMALL_WORK_BYTES, write).await?.into_iter().flatten().collect())
     }
 
     /// Writes the manifests of the next snapshot. Returns their list, and the summary.
@@ -239,39 +285,47 @@ impl Manifests {
     ) -> Result<(Bytes, HashMap<String, String>)> {
         let mut removed: HashSet<&str> = change.removed.iter().map(|file| file.name.as_str()).collect();
         let deletes = self.plan_deletes(store, &super::mark(metadata), state, change, &mut removed).await?;
-        let mut drafts: BTreeMap<(bool, i32), Draft<'_>> = BTreeMap::new();
+        let mut drafts: BTreeMap<Kind, Draft> = BTreeMap::new();
         for (is_delete, new) in
             change.added.iter().map(|new| (false, new)).chain(deletes.iter().map(|new| (true, new)))
         {
-            drafts.entry((is_delete, new.file.partition.spec_id)).or_default().added.push(new);
+            drafts
+                .entry((is_delete, new.file.partition.spec_id))
+                .or_default()
+                .added
+                .push(new.described.clone());
         }
         let entries = |manifest: &ManifestFile| &self.entries[&manifest.manifest_path];
         let is_small = |manifest: &&ManifestFile| entries(manifest).len() < FULL_MANIFEST;
         let merges = self.current.iter().filter(is_small).count() >= MANIFESTS_PER_MERGE;
         let mut list = Vec::new();
+        let mut copies = Vec::new();
         for manifest in self.current.iter().filter(|manifest| !entries(manifest).is_empty()) {
             let loses_file = entries(manifest).iter().any(|(_, file)| removed.contains(file.name.as_str()));
             let kind = (manifest.content == ManifestContentType::Deletes, manifest.partition_spec_id);
             if loses_file || (merges && is_small(&manifest)) {
-                drafts.entry(kind).or_default().sources.push(manifest);
+                drafts.entry(kind).or_default().sources.push(manifest.clone());
             } else if manifest.content == ManifestContentType::Data && manifest.has_deleted_files() {
                 // The entries of deleted files have bounds, which can be values of erased rows.
-                let draft = Draft { added: Vec::new(), sources: vec![manifest] };
-                list.push(write_manifest(store, metadata, snapshot_id, kind, draft, &removed).await?);
+                copies.push((kind, Draft { added: Vec::new(), sources: vec![manifest.clone()] }));
             } else {
                 list.push(manifest.clone());
             }
         }
-        for (kind, draft) in drafts {
-            list.push(write_manifest(store, metadata, snapshot_id, kind, draft, &removed).await?);
-        }
+
+        let removed = &removed;
+        let bytes = |(_, draft): &(Kind, Draft)| 2 * draft.sources.iter().map(decoded_bytes).sum::<usize>();
+        let write = |(kind, draft)| write_manifest(store, metadata, snapshot_id, kind, draft, removed);
+        copies.extend(drafts);
+        list.extend(store.overlap(copies, bytes, write).await?);
+
         let memory = FileIO::new_with_memory();
         let output = memory.new_output("memory:/list")?.writer().await?;
         let (parent, sequence) = (metadata.current_snapshot_id(), metadata.next_sequence_number());
         let mut writer = ManifestListWriter::v2(output, snapshot_id, parent, sequence);
         writer.add_manifests(list.into_iter())?;
         writer.close().await?;
-        Ok((memory.new_input("memory:/list")?.read().await?, self.summary(change, &deletes, &removed)))
+        Ok((memory.new_input("memory:/list")?.read().await?, self.summary(change, &deletes, removed)))
     }
 
     fn summary(
@@ -308,8 +362,8 @@ async fn write_manifest(
     store: &Store,
     metadata: &TableMetadata,
     snapshot_id: i64,
-    (is_delete, spec_id): (bool, i32),
-    draft: Draft<'_>,
+    (is_delete, spec_id): Kind,
+    draft: Draft,
     removed: &HashSet<&str>,
 ) -> Result<ManifestFile> {
     let unknown = || crate::error::Failure::Restart(format!("the table has no partition spec {spec_id}"));
@@ -321,22 +375,16 @@ async fn write_manifest(
     let builder =
         ManifestWriterBuilder::new(output, Some(snapshot_id), metadata.current_schema().clone(), spec);
     let mut writer = if is_delete { builder.build_v2_deletes() } else { builder.build_v2_data() };
-    for new in draft.added {
-        writer.add_file(promote(new.described.clone())?, metadata.next_sequence_number())?;
+    for described in draft.added {
+        writer.add_file(promote(described)?, metadata.next_sequence_number())?;
     }
-    for source in draft.sources {
-        for entry in read_manifest(store, source).await? {
-            let (sequence, file_sequence) = (entry.sequence_number.unwrap_or(0), entry.file_sequence_number);
-            if removed.contains(entry.file_path()) {
-                writer.add_delete_file(promote(entry.data_file)?, sequence, file_sequence)?;
-            } else {
-                writer.add_existing_file(
-                    promote(entry.data_file)?,
-                    entry.snapshot_id.unwrap_or(0),
-                    sequence,
-                    file_sequence,
-                )?;
-            }
+    for entry in read_manifests(store, draft.sources).await? {
+        let (sequence, file_sequence) = (entry.sequence_number.unwrap_or(0), entry.file_sequence_number);
+        if removed.contains(entry.file_path()) {
+            writer.add_delete_file(promote(entry.data_file)?, sequence, file_sequence)?;
+        } else {
+            let snapshot_id = entry.snapshot_id.unwrap_or(0);
+            writer.add_existing_file(promote(entry.data_file)?, snapshot_id, sequence, file_sequence)?;
         }
     }
     let manifest = writer.write_manifest_file().await?;
