@@ -1,7 +1,7 @@
 """Measures the commits of tables in several shapes, and prints Markdown tables. `cargo xtask bench connect` runs it.
 
 The store is SeaweedFS behind a proxy that delays each request. "Waits" are the longest chain of requests of which no
-two overlap, so they do not depend on the speed of this machine. Each shape runs at two sizes.
+two overlap, times that delay. A machine that spreads the requests out lengthens it. Each shape runs at two sizes.
 """
 
 import argparse
