@@ -1,7 +1,8 @@
-"""Measures a native CDC source beside a warm Debezium, and prints a Markdown table.
+"""Measures a native CDC source beside a warm Debezium or a plain query, and prints Markdown tables.
 
-Each worker runs alone with its default settings, and writes JSON without schemas. The best of five loads counts, so
-the JVM is warm. The latency runs from sending a commit until a consumer has its record.
+Each worker runs alone with its default settings, and writes JSON without schemas. In the stream, the best of five loads
+counts, so the JVM is warm, and the latency runs from sending a commit until a consumer has its record. cdc/shapes.py
+has the snapshots.
 """
 
 import argparse
@@ -16,11 +17,13 @@ from pathlib import Path
 
 from cdc.connectors import NO_SCHEMAS, connector, file_history, java_worker, qualified, wait_while_running
 from cdc.databases import KINDS, numbers, start_database
+from cdc.shapes import measure_many_tables, measure_one_table
 from cdc.topics import Topics
 from confluent_kafka import Consumer, TopicPartition
 from harness import Cluster, Worker
 from harness.processes import RUNNING, cpu_seconds, resident_mib
 
+SHAPES = ["stream", "tables", "table"]
 LOADS = 5
 TRANSACTION_ROWS = 100
 COMMITS = 1000
@@ -119,27 +122,44 @@ def measure(folder, cluster, database, rows, is_java):
     return {"speed": max(speeds), "peak": peak, "p50": percentiles[49], "p99": percentiles[98]}
 
 
+def measure_stream(folder, cluster, database, rows, has_peer):
+    own = measure(folder / "native", cluster, database, rows, is_java=False)
+    java = has_peer and measure(folder / "debezium", cluster, database, rows, is_java=True)
+
+    print(f"\n| {database.kind} | Native | Debezium | Ratio | Aim |\n|---|---:|---:|---:|---|")
+    for name, text, aim in ROWS:
+        if not java:
+            print(f"| {text} | {own[name]:,.0f} | | | |")
+            continue
+        verdict = "" if aim is None else "met" if aim(own[name], java[name]) else "missed"
+        print(f"| {text} | {own[name]:,.0f} | {java[name]:,.0f} | {own[name] / java[name]:.2f} | {verdict} |")
+
+
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("database", choices=KINDS)
-    parser.add_argument("--rows", type=int, default=150_000, help="rows of each load")
+    parser.add_argument("--shapes", nargs="+", choices=SHAPES, default=SHAPES)
+    parser.add_argument("--rows", type=int, default=150_000, help="rows of each load, and of the larger single table")
+    parser.add_argument("--tables", type=int, default=400, help="the larger number of tables; a tenth runs too")
+    parser.add_argument("--threads", type=int, default=4, help="snapshot.max.threads; 1 runs too")
+    parser.add_argument("--no-peer", dest="has_peer", action="store_false", help="leaves Debezium out")
     arguments = parser.parse_args()
 
-    with tempfile.TemporaryDirectory() as name:
-        folder = Path(name)
-        try:
-            cluster = Cluster(folder / "cluster").start()
-            database = start_database(folder / "database", arguments.database)
-            own = measure(folder / "native", cluster, database, arguments.rows, is_java=False)
-            java = measure(folder / "debezium", cluster, database, arguments.rows, is_java=True)
-        finally:
-            for process in RUNNING:
-                process.kill()
-
-    print(f"\n| {arguments.database} | Native | Debezium | Ratio | Aim |\n|---|---:|---:|---:|---|")
-    for name, text, aim in ROWS:
-        verdict = "" if aim is None else "met" if aim(own[name], java[name]) else "missed"
-        print(f"| {text} | {own[name]:,.0f} | {java[name]:,.0f} | {own[name] / java[name]:.2f} | {verdict} |")
+    for shape in arguments.shapes:
+        with tempfile.TemporaryDirectory() as name:
+            folder = Path(name)
+            try:
+                cluster = Cluster(folder / "cluster").start()
+                database = start_database(folder / "database", arguments.database)
+                if shape == "stream":
+                    measure_stream(folder, cluster, database, arguments.rows, arguments.has_peer)
+                elif shape == "tables":
+                    measure_many_tables(folder, cluster, database, arguments.tables, arguments.has_peer)
+                else:
+                    measure_one_table(folder, cluster, database, arguments.rows, arguments.threads)
+            finally:
+                for process in RUNNING:
+                    process.kill()
 
 
 if __name__ == "__main__":

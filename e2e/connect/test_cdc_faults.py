@@ -8,6 +8,7 @@ from cdc.bulk import CHUNKS, STOPS, BulkWorkload
 from cdc.connectors import events
 from cdc.databases import KINDS, kill_database, start_database
 from cdc.relay import Relay
+from cdc.shapes import create_tables
 from cdc.standby import start_pair
 from replication.driver import Replication
 from replication.sources import Movable
@@ -29,8 +30,9 @@ def count_snapshot_rows(pipeline):
     return sum(event["op"] == "r" for topic in topics for event in events(pipeline.cluster, topic))
 
 
-def test_kills(tmp_path, cluster, kind):
-    """MySQL runs without GTIDs here."""
+@pytest.mark.parametrize(("threads", "small_tables"), [(1, 0), (3, 40)])
+def test_kills(tmp_path, cluster, kind, threads, small_tables):
+    """MySQL runs without GTIDs here. With the small tables, the source stores its state by its edits."""
     database = start_database(tmp_path / "database", kind, ["--gtid-mode=OFF"] if kind == "mysql" else [])
 
     @contextmanager
@@ -63,7 +65,10 @@ def test_kills(tmp_path, cluster, kind):
         pipeline.source.worker.start()
 
     outages = [dead_worker, dead_broker, dead_database]
-    with pipeline_through_relay(tmp_path, cluster, database) as (pipeline, bulk):
+    create_tables(database, "small", small_tables, 1)
+    settings = {"snapshot.max.threads": threads}
+    with pipeline_through_relay(tmp_path, cluster, database, settings=settings) as (pipeline, bulk):
+        pipeline.tables += [f"small_{number}" for number in range(small_tables)]
         bulk.stop_at(STOPS[0])
         pipeline.start()
 
@@ -83,6 +88,9 @@ def test_kills(tmp_path, cluster, kind):
         faults = [partial(inside_transaction, outage) for outage in outages]
         pipeline.run([*faults, all_at_once, pipeline.source.crash, pipeline.source.rewind, pipeline.crash_sinks])
         verify(pipeline)
+
+        for number in range(small_tables):
+            assert {event["op"] for event in events(cluster, pipeline.source.topic(f"small_{number}"))} == {"r"}
 
 
 def test_move_from_java_and_back(tmp_path, cluster, kind):

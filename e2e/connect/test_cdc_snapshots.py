@@ -1,5 +1,6 @@
 """Snapshots of the native sources beside a writer that never pauses, and of many tables."""
 
+import json
 import random
 import threading
 from concurrent.futures import ThreadPoolExecutor
@@ -7,12 +8,16 @@ from contextlib import closing
 
 import pytest
 from cdc.capture import Capture
+from cdc.connectors import stored_offsets
 from cdc.databases import KINDS, numbers, start_database
 from cdc.relay import Relay, tag
+from cdc.shapes import create_tables
 
 pytestmark = [pytest.mark.long, pytest.mark.parametrize("kind", KINDS)]
 ROWS = 600
 UNAVAILABLE = "__debezium_unavailable_value"
+# The round trips of a start with a snapshot of 100 small tables, when this was last tuned.
+TRIPS = {"postgres": 1, "mysql": 1, "mariadb": 1}
 
 
 def wait_for_snapshots(capture):
@@ -49,7 +54,13 @@ def replay(events):
     return sorted(rows.values())
 
 
-def test_snapshot_rows_are_in_order_with_concurrent_changes(tmp_path, cluster, kind):
+def into_one_topic(capture):
+    router = {"type": "org.apache.kafka.connect.transforms.RegexRouter", "regex": ".*", "replacement": capture.topic()}
+    return {"transforms": "one"} | {f"transforms.one.{name}": value for name, value in router.items()}
+
+
+@pytest.mark.parametrize(("threads", "chunk_rows"), [(1, 10), (4, 3)])
+def test_snapshot_rows_are_in_order_with_concurrent_changes(tmp_path, cluster, kind, threads, chunk_rows):
     capture = Capture(tmp_path, cluster, start_database(tmp_path / "database", kind))
     collation = '"und-x-icu"' if capture.is_postgres else "utf8mb4_unicode_ci"
     storage = "storage external" if capture.is_postgres else ""
@@ -63,7 +74,8 @@ def test_snapshot_rows_are_in_order_with_concurrent_changes(tmp_path, cluster, k
     with ThreadPoolExecutor() as pool:
         writer = pool.submit(keep_writing, capture.database, stop)
         try:
-            capture.start(capture.including("items", "words") | {"incremental.snapshot.chunk.size": 10})
+            reading = {"snapshot.max.threads": threads, "incremental.snapshot.chunk.size": chunk_rows}
+            capture.start(capture.including("items", "words") | reading)
             wait_for_snapshots(capture)
         finally:
             stop.set()
@@ -84,12 +96,15 @@ def test_hundreds_of_tables_resume_after_a_kill(tmp_path, cluster, kind):
     for table in tables:
         capture.create(table, 1)
 
-    router = {"type": "org.apache.kafka.connect.transforms.RegexRouter", "regex": ".*", "replacement": capture.topic()}
-    settings = {"transforms": "one"} | {f"transforms.one.{name}": value for name, value in router.items()}
+    def has_stored_all_sent():
+        [stored] = stored_offsets(capture.worker)
+        return json.loads(stored["offset"]["klamm"])["scan"]["done"] == len(capture.events())
+
     with Relay(capture.database) as relay:
-        relay.hold_at(tag("t150", 1))
-        capture.start(settings | relay.settings | capture.including("t[0-9]+"))
+        relay.hold_at(tag("t70", 1))
+        capture.start(into_one_topic(capture) | relay.settings | capture.including("t[0-9]+"))
         capture.wait("the snapshot is among the tables", lambda: relay.is_holding)
+        capture.wait("the offset is behind the last table that was sent", has_stored_all_sent)
 
         capture.worker.kill()
         relay.cut()
@@ -99,4 +114,40 @@ def test_hundreds_of_tables_resume_after_a_kill(tmp_path, cluster, kind):
         capture.wait_until_healthy()
 
     read = [event["source"]["table"] for event in capture.events()]
-    assert set(read) == set(tables) and len(read) <= len(tables) + 1
+    assert sorted(read) == sorted(tables)
+
+
+def test_small_tables_share_round_trips(tmp_path, cluster, kind):
+    capture = Capture(tmp_path, cluster, start_database(tmp_path / "database", kind))
+    create_tables(capture.database, "small", 100, 2)
+
+    with Relay(capture.database) as relay:
+        capture.start(into_one_topic(capture) | relay.settings | capture.including("small_[0-9]+"))
+        wait_for_snapshots(capture)
+        assert relay.trips < 1.2 * TRIPS[kind]
+
+    assert len(capture.events()) == 200
+
+
+def test_threads_read_side_by_side_and_their_failure_loses_no_row(tmp_path, cluster, kind):
+    capture = Capture(tmp_path, cluster, start_database(tmp_path / "database", kind))
+    capture.insert(2, 400)
+    answered = set()
+
+    def note_rows(data):
+        answered.update(key for key in (90, 130, 170) if tag("items", key).encode() in data)
+        return data
+
+    with Relay(capture.database) as relay:
+        # After the first chunk, four queries begin at the rows 41, 81, 121 and 161.
+        relay.rewrite = note_rows
+        relay.hold_at(tag("items", 50))
+        capture.start(relay.settings | {"snapshot.max.threads": 4, "incremental.snapshot.chunk.size": 40})
+        capture.wait("later chunks arrive while the first is held", lambda: len(answered) == 3)
+
+        # The threads find their connections closed at the next chunk.
+        assert relay.cut_after(b" LIMIT 42 OFFSET ") == 3
+        relay.hold_at(None)
+        wait_for_snapshots(capture)
+
+    assert capture.changes() == [("r", key) for key in range(1, 401)]

@@ -21,9 +21,14 @@ pub fn encode_offset_file(entries: &[Entry]) -> Vec<u8> {
     let arrays = entries.iter().flat_map(|entry| [Some(&entry.key), entry.value.as_ref()]);
     for (index, array) in arrays.enumerate() {
         let start = if index == 0 { FIRST_ARRAY } else { LATER_ARRAY };
-        file.extend(
-            array.map_or(NULL.to_vec(), |bytes| [start, &(bytes.len() as u32).to_be_bytes(), bytes].concat()),
-        );
+        match array {
+            Some(bytes) => {
+                [start, &(bytes.len() as u32).to_be_bytes(), bytes]
+                    .iter()
+                    .for_each(|part| file.extend_from_slice(part));
+            }
+            None => file.extend(NULL),
+        }
     }
     file.extend(END);
     file

@@ -13,6 +13,8 @@ struct Stored {
     key: Vec<u8>,
     partition: Position,
     offset: Position,
+    /// The bytes of `offset`. Each write of the file of offsets needs them for all entries.
+    value: Vec<u8>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -30,8 +32,10 @@ impl Table for SourceOffsetTable {
             return;
         };
         let place = (connector, java_text(&partition));
-        match value.and_then(|value| serde_json::from_slice(value).ok()) {
-            Some(offset) => self.stored.insert(place, Stored { key: key.to_vec(), partition, offset }),
+        match value.and_then(|value| Some((serde_json::from_slice(value).ok()?, value.to_vec()))) {
+            Some((offset, value)) => {
+                self.stored.insert(place, Stored { key: key.to_vec(), partition, offset, value })
+            }
             None => self.stored.remove(&place),
         };
     }
@@ -45,7 +49,8 @@ impl SourceOffsetTable {
 
     /// Each partition of a connector with its offset.
     pub fn of<'a>(&'a self, connector: &'a str) -> impl Iterator<Item = (&'a Position, &'a Position)> {
-        let own = self.stored.iter().filter(move |((name, _), _)| name == connector);
+        let own = self.stored.range((connector.to_owned(), String::new())..);
+        let own = own.take_while(move |((name, _), _)| name == connector);
         own.map(|(_, stored)| (&stored.partition, &stored.offset))
     }
 
@@ -59,8 +64,7 @@ impl SourceOffsetTable {
 
     #[must_use]
     pub fn entries(&self) -> Vec<Entry> {
-        let own =
-            self.stored.values().map(|one| (one.key.clone(), Some(java_text(&one.offset).into_bytes())));
+        let own = self.stored.values().map(|one| (one.key.clone(), Some(one.value.clone())));
         own.chain(self.foreign.clone()).map(|(key, value)| Entry { key, value }).collect()
     }
 }

@@ -71,9 +71,9 @@ def failure(worker, name="source"):
     return "".join(part["trace"] for part in parts if part["state"] == "FAILED")
 
 
-def wait_while_running(worker, what, condition, seconds=120):
+def wait_while_running(worker, what, condition, seconds=120, name="source"):
     def unless_failed():
-        if error := failure(worker):
+        if error := failure(worker, name):
             raise RuntimeError(f"the source has failed before {what}: {error}")
         return condition()
 

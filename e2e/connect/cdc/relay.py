@@ -2,6 +2,7 @@
 
 import socket
 import threading
+import time
 from contextlib import suppress
 from socketserver import BaseRequestHandler, ThreadingTCPServer
 
@@ -9,20 +10,26 @@ from harness import ports
 
 
 class Relay(ThreadingTCPServer):
-    """`settings` lead a connector through it, without TLS. `rewrite` may change what the database sends."""
+    """`settings` lead a connector through it, without TLS. `rewrite` may change what the database sends.
+
+    Each request takes `delay` seconds longer. `trips` counts the requests that follow an answer.
+    """
 
     daemon_threads = True
     allow_reuse_address = True
 
-    def __init__(self, database):
+    def __init__(self, database, delay=0):
         [port] = ports(1)
         super().__init__(("127.0.0.1", port), Link)
         self.database = database
+        self.delay = delay
+        self.trips = 0
         self.rewrite = lambda data: data
         self.marker = None
         self.is_holding = False
         self.changed = threading.Condition()
         self.sockets = []
+        self.last_requests = {}
         self.holds = lambda link: True
 
         plain = {"database.sslmode": "disable"} if database.kind == "postgres" else {"database.ssl.mode": "disabled"}
@@ -64,8 +71,17 @@ class Relay(ThreadingTCPServer):
         while self.sockets:
             hang_up(self.sockets.pop())
 
+    def cut_after(self, text):
+        """Closes the connections whose last request has this text, and returns their number."""
+        ends = [end for end, request in list(self.last_requests.items()) if text in request]
+        for end in ends:
+            hang_up(end)
+        return len(ends)
+
 
 class Link(BaseRequestHandler):
+    is_answered = True
+
     def handle(self):
         with suppress(OSError), socket.create_connection(("127.0.0.1", self.server.database.port)) as database:
             for end in (self.request, database):
@@ -78,12 +94,17 @@ class Link(BaseRequestHandler):
     def forward_requests(self, database):
         with suppress(OSError):
             while data := self.request.recv(65536):
+                self.server.trips += self.is_answered
+                self.server.last_requests[self.request] = data
+                self.is_answered = False
+                time.sleep(self.server.delay)
                 database.sendall(data)
         hang_up(database)
 
     def forward_answers(self, database):
         relay = self.server
         while data := database.recv(65536):
+            self.is_answered = True
             data = relay.rewrite(data)
             while (marker := relay.marker) and (start := data.find(marker)) >= 0 and relay.holds(self):
                 self.request.sendall(data[:start])

@@ -10,6 +10,10 @@ pub enum Bug {
     ForgetMovedRow,
     /// New state overwrites the state of the stored offset.
     OverwriteState,
+    /// A small table that was read ahead is sent as it was read.
+    SendStaleSmallTable,
+    /// The rows of a thread extend a chunk that ends at another key.
+    JoinAcrossGap,
 }
 
 #[cfg(test)]

@@ -2,6 +2,9 @@
 //!
 //! An offset has only flat values, and Debezium ignores fields that it does not know. So the field `klamm` holds a
 //! small JSON text. Large state is written first, as notes, and that text refers to it by slot and hash.
+//!
+//! A new state takes the next slot. One that only adds lines gets further parts in the same slot, which leaves the parts
+//! of earlier offsets as they are.
 
 use crate::{
     Config,
@@ -193,6 +196,12 @@ impl Checkpoints {
         let Some(text) = text else { return Ok(None) };
         let reference = match last {
             Some((known, reference)) if Arc::ptr_eq(known, text) => *reference,
+            Some((known, reference))
+                if let Some(lines) = text.strip_prefix(&**known).filter(|rest| rest.starts_with('\n')) =>
+            {
+                let hash = XxHash3_64::oneshot(text.as_bytes());
+                self.add_parts(kind, lines, Reference { hash, ..*reference }).await?
+            }
             _ => self.write(kind, text, last.as_ref().map(|(_, reference)| *reference)).await?,
         };
         Ok(Some((text.clone(), reference)))
@@ -206,12 +215,19 @@ impl Checkpoints {
             _ => 0,
         };
 
+        self.add_parts(kind, text, Reference { slot, parts: 0, hash }).await
+    }
+
+    /// Frames of zstd that follow each other unpack as one text.
+    async fn add_parts(&self, kind: &str, text: &str, mut reference: Reference) -> Result<Reference> {
         let packed = zstd::bulk::compress(text.as_bytes(), 1).map_err(unexpected)?;
-        for (index, part) in packed.chunks(PART_BYTES).enumerate() {
+
+        for part in packed.chunks(PART_BYTES) {
             let note = Position::from_iter([("zstd".to_owned(), BASE64_STANDARD.encode(part).into())]);
-            self.notes.put(self.key(&format!("{kind}.{slot}.{index}")), note).await?;
+            self.notes.put(self.key(&format!("{kind}.{}.{}", reference.slot, reference.parts)), note).await?;
+            reference.parts += 1;
         }
-        Ok(Reference { slot, parts: packed.len().div_ceil(PART_BYTES), hash })
+        Ok(reference)
     }
 
     async fn read(&self, kind: &str, Reference { slot, parts, hash }: Reference) -> Result<Option<String>> {

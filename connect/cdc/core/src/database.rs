@@ -69,6 +69,19 @@ pub struct Limits {
     pub bytes: usize,
 }
 
+impl Limits {
+    /// Subtracts a chunk.
+    pub fn spend(&mut self, chunk: &Chunk) {
+        self.rows = self.rows.saturating_sub(chunk.rows.len());
+        self.bytes = self.bytes.saturating_sub(chunk.bytes);
+    }
+
+    #[must_use]
+    pub fn is_spent(self) -> bool {
+        self.rows == 0 || self.bytes == 0
+    }
+}
+
 /// The log stream, and a second connection for queries. Minutes can pass between two calls.
 #[async_trait]
 pub trait Session: Send {
@@ -80,7 +93,8 @@ pub trait Session: Send {
     /// the fields for snapshots and transaction metadata.
     fn offset(&self) -> Position;
 
-    /// State that belongs to the offset and changes rarely, such as table definitions.
+    /// State that belongs to the offset and changes rarely, such as table definitions. Of a text that
+    /// has only gained lines, as that of a [`Journal`](crate::journal::Journal), only these are stored.
     fn state(&mut self) -> Option<Arc<str>> {
         None
     }
@@ -98,6 +112,8 @@ pub trait Session: Send {
 
     /// Reads rows in one consistent view. That view must see every transaction of which this session **or an earlier
     /// one** has returned or passed over a change of the table: a commit is in the log before it is visible.
+    ///
+    /// With [`Threads`](crate::Threads), each has such a view and `limits.rows`, and all share `limits.bytes`.
     async fn read_chunk(
         &mut self,
         table: &TableName,
@@ -105,8 +121,12 @@ pub trait Session: Send {
         limits: Limits,
     ) -> Result<ChunkRead>;
 
-    /// True once `read` has returned every transaction that the last chunk saw. On an idle server this must become true
-    /// at once, because each chunk waits for it.
+    /// Follows a chunk at once. Reads all rows of as many of the first tables as fit into the limits together, in views
+    /// like that of the chunk. It stops before a table that is large or has an obstacle, which `read_chunk` then gets.
+    async fn read_small_tables(&mut self, tables: &[TableName], limits: Limits) -> Result<Vec<Chunk>>;
+
+    /// True once `read` has returned every transaction that the last chunks saw. On an idle server this must become
+    /// true at once, because each chunk waits for it.
     fn has_passed_chunk(&self) -> bool;
 
     /// The `source` block for snapshot rows, at the position of [`Session::offset`].
@@ -214,6 +234,8 @@ pub struct Chunk {
     /// The columns by which it was read. Usually they are [`Table::key`].
     pub key: Vec<usize>,
     pub rows: Vec<Row>,
+    /// The size of the rows as they have arrived.
+    pub bytes: usize,
     /// The key of the last row, for [`ChunkRange::After`].
     pub cursor: Option<Cursor>,
     /// True if the view has no further row.

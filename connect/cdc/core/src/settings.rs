@@ -104,6 +104,12 @@ pub const CHUNK_ROWS: Key = Key::new(
     "4096",
     "The most rows that one snapshot query reads.",
 );
+pub const THREADS: Key = Key::new(
+    "snapshot.max.threads",
+    COUNT,
+    "1",
+    "The connections that read chunks of a table side by side. At most 16 are used.",
+);
 pub const BATCH_ROWS: Key = Key::new("max.batch.size", COUNT, "2048", "The most changes in one batch.");
 
 pub const KEY_COLUMNS: Key = Key::optional(
@@ -197,6 +203,7 @@ pub(crate) const OPTIONS: &[Key] = &[
     SNAPSHOT_MODE,
     SNAPSHOT_TABLES,
     CHUNK_ROWS,
+    THREADS,
     BATCH_ROWS,
     KEY_COLUMNS,
     TOMBSTONES,

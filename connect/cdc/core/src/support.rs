@@ -25,7 +25,7 @@ const UNUSED: &[(&[&str], &str)] = &[
             "snapshot.lock",
             "snapshot.isolation.mode",
             "snapshot.fetch.size",
-            "snapshot.max.threads",
+            "snapshot.max.threads.multiplier",
             "snapshot.delay.ms",
             "snapshot.new.tables",
             "snapshot.tables.order.",
@@ -34,7 +34,7 @@ const UNUSED: &[(&[&str], &str)] = &[
             "min.row.count.to.stream.results",
             "read.only",
         ],
-        "snapshots read one chunk at a time, and neither block writers nor write",
+        "snapshots read short chunks, and neither block writers nor write",
     ),
     (
         &["max.queue.size", "poll.interval.ms", "query.fetch.size", "topic.cache.size"],

@@ -16,16 +16,16 @@ use crate::{
     records::{RecordWriter, table_topic},
     resync::{Restart, Resyncs},
     settings,
-    snapshot::Snapshots,
+    snapshot::{SMALL_TABLES_MAX, Snapshots, threads},
     source_block,
 };
 use klamm_connect_api::{
     Error, Gauge, MemoryShare, Notes, Notice, Position, Remarks, Result, SnapshotEvent, SourceOffsets,
     SourceRecord, SourceTable, SourceTask, async_trait,
 };
-use klamm_connect_core::{Key, Struct, Value};
+use klamm_connect_core::{Struct, Value};
 use std::{
-    collections::BTreeSet,
+    collections::{BTreeSet, VecDeque},
     sync::Arc,
     time::{Duration, SystemTime},
 };
@@ -38,7 +38,7 @@ const QUIET_INTERVAL: Duration = Duration::from_secs(1);
 const CHUNK_PAUSE_MIN: Duration = Duration::from_millis(10);
 const CHUNK_PAUSE_MAX: Duration = Duration::from_secs(5);
 
-/// The memory for a chunk and a batch of changes.
+/// The memory for a chunk and a batch of changes. Each further thread of a snapshot asks for as much again.
 const MEMORY_BYTES: usize = 32 << 20;
 /// Each of the two gets a half, and values take about eight times their bytes on the wire.
 const MEMORY_PER_WIRE_BYTE: usize = 16;
@@ -82,8 +82,8 @@ pub struct CaptureTask {
     hindrance: Option<Notice>,
     /// The hindrance is [`ChunkRead::Blocked`].
     is_blocked: bool,
-    /// The `source` block at the time of the last chunk's query.
-    chunk_source: Option<Struct>,
+    /// The `source` block of each held chunk, at the time of its query.
+    chunk_sources: VecDeque<Struct>,
 
     partition: Arc<Position>,
     checkpoints: Checkpoints,
@@ -161,7 +161,7 @@ impl CaptureTask {
             advanced_at: now,
             hindrance: None,
             is_blocked: false,
-            chunk_source: None,
+            chunk_sources: VecDeque::new(),
             partition,
             checkpoints,
             is_offset_due: true,
@@ -261,8 +261,8 @@ impl CaptureTask {
             return Ok(());
         }
 
-        if Instant::now() >= self.chunk_at && self.read_chunk(session).await? {
-            return self.release_chunk(session);
+        if Instant::now() >= self.chunk_at && self.send_ready_chunks(session).await? {
+            return Ok(());
         }
         // New events of an outbox must not overtake those in its table.
         if self.is_blocked && self.snapshots.current().is_some_and(|table| table.is_outbox) {
@@ -272,27 +272,83 @@ impl CaptureTask {
 
         self.read_stream(session).await?;
         if self.snapshots.remaining() > 0 && session.has_passed_chunk() {
-            self.release_chunk(session)?;
+            self.release_chunks(session)?;
+        }
+        Ok(())
+    }
+
+    /// Returns true if it has sent rows that did not have to wait for the stream.
+    async fn send_ready_chunks(&mut self, session: &mut dyn Session) -> Result<bool> {
+        let limits =
+            Limits { rows: self.config.settings.number(&settings::CHUNK_ROWS) as usize, bytes: self.claim() };
+        let mut room = limits;
+
+        if !self.read_chunk(session, &mut room).await? {
+            return Ok(false);
+        }
+
+        // The state is encoded once for all tables, and must be theirs also if a later query fails.
+        let outcome = self.send_small_queries(session, limits, room).await;
+        self.note_position(session);
+        outcome.map(|()| true)
+    }
+
+    /// Sends the held chunks. Small tables that are read without chunks then share their poll.
+    async fn send_small_queries(
+        &mut self,
+        session: &mut dyn Session,
+        limits: Limits,
+        mut room: Limits,
+    ) -> Result<()> {
+        self.release_chunks(session)?;
+
+        for _ in 1..SMALL_TABLES_MAX {
+            let is_query_next =
+                self.snapshots.next_read().is_some_and(|(_, range)| range == ChunkRange::Whole)
+                    && !self.snapshots.pauses_stream()
+                    && self.lock_watch.is_empty();
+            // With less, the query of a small table could stay open after the poll.
+            let has_room = room.rows > limits.rows / 2 && room.bytes > limits.bytes / 2;
+
+            if !is_query_next || !has_room || !self.read_chunk(session, &mut room).await? {
+                break;
+            }
+            self.release_chunks(session)?;
         }
         Ok(())
     }
 
     /// Returns true if it has read rows that need not wait for the stream.
-    async fn read_chunk(&mut self, session: &mut dyn Session) -> Result<bool> {
+    async fn read_chunk(&mut self, session: &mut dyn Session, room: &mut Limits) -> Result<bool> {
         let Some((table, range)) = self.snapshots.next_read() else { return Ok(false) };
 
-        let read = session.read_chunk(&table, &range, self.limits(&settings::CHUNK_ROWS)).await;
+        let read = session.read_chunk(&table, &range, *room).await;
         let read = read.map_err(|error| error.during(format_args!("the snapshot of {table}")))?;
         self.is_blocked = matches!(read, ChunkRead::Blocked(_));
 
         match read {
             ChunkRead::Rows(chunk) => {
-                let is_ready = range == ChunkRange::Whole || session.has_passed_chunk();
-                self.chunk_source = Some(session.snapshot_source(&table, chunk.time_us));
+                let is_whole = range == ChunkRange::Whole;
+                room.spend(&chunk);
+                self.chunk_sources = [session.snapshot_source(&table, chunk.time_us)].into();
                 self.hindrance = None;
-                self.note_position(session);
                 self.snapshots.hold(range, chunk);
-                Ok(is_ready)
+
+                let following = self.snapshots.next_small_tables();
+                if !following.is_empty() && !room.is_spent() {
+                    let chunks = session.read_small_tables(&following, *room).await;
+                    let chunks =
+                        chunks.map_err(|error| error.during(format_args!("the snapshots after {table}")))?;
+
+                    for chunk in &chunks {
+                        room.spend(chunk);
+                        self.chunk_sources
+                            .push_back(session.snapshot_source(&chunk.table.name, chunk.time_us));
+                    }
+                    self.snapshots.hold_small_tables(chunks);
+                }
+
+                Ok(is_whole || session.has_passed_chunk())
             }
             ChunkRead::Later(notice) | ChunkRead::Blocked(notice) => {
                 self.chunk_at =
@@ -304,22 +360,23 @@ impl CaptureTask {
         }
     }
 
-    fn release_chunk(&mut self, session: &mut dyn Session) -> Result<()> {
-        let Some(mut rows) = self.snapshots.release() else { return Ok(()) };
-        let ended = rows.ended_resync.take().map(|id| (rows.table.name.clone(), id));
+    fn release_chunks(&mut self, session: &mut dyn Session) -> Result<()> {
+        while let Some(mut rows) = self.snapshots.release() {
+            let ended = rows.ended_resync.take().map(|id| (rows.table.name.clone(), id));
 
-        // Sinks order schemas by position. The earliest valid one is before DDL that has followed the query.
-        let source = self.chunk_source.take().filter(|_| !rows.follows_changes);
-        let source = source.unwrap_or_else(|| session.snapshot_source(&rows.table.name, rows.time_us));
+            // Sinks order schemas by position. The earliest valid one is before DDL that has followed the query.
+            let source = self.chunk_sources.pop_front().filter(|_| !rows.follows_changes);
+            let source = source.unwrap_or_else(|| session.snapshot_source(&rows.table.name, rows.time_us));
 
-        self.advanced_at = Instant::now();
-        self.is_offset_due = true;
-        self.writer.now_ns = now_ns();
-        self.writer.write_snapshot(rows, &source)?;
-        self.keyless.withdraw_notices(&self.writer.numbers);
+            self.advanced_at = Instant::now();
+            self.is_offset_due = true;
+            self.writer.now_ns = now_ns();
+            self.writer.write_snapshot(rows, &source)?;
+            self.keyless.withdraw_notices(&self.writer.numbers);
 
-        if let Some((table, id)) = ended {
-            self.resyncs.end(&table, id);
+            if let Some((table, id)) = ended {
+                self.resyncs.end(&table, id);
+            }
         }
         Ok(())
     }
@@ -331,7 +388,9 @@ impl CaptureTask {
 
         let began = Instant::now();
         let wait = heartbeat_at.into_iter().chain(chunk_at).map(|due| due - began).fold(WAIT, Duration::min);
-        let events = session.read(self.limits(&settings::BATCH_ROWS), wait.max(CHUNK_PAUSE_MIN)).await?;
+        let rows = self.config.settings.number(&settings::BATCH_ROWS) as usize;
+        let bytes = self.claim().min(MEMORY_BYTES / MEMORY_PER_WIRE_BYTE);
+        let events = session.read(Limits { rows, bytes }, wait.max(CHUNK_PAUSE_MIN)).await?;
 
         self.note_position(session);
         self.writer.now_ns = now_ns();
@@ -409,9 +468,10 @@ impl CaptureTask {
         self.health.standing.send_modify(|standing| standing.delay = delay);
     }
 
-    fn limits(&mut self, rows: &Key) -> Limits {
-        let bytes = self.memory.claim(MEMORY_BYTES) / MEMORY_PER_WIRE_BYTE;
-        Limits { rows: self.config.settings.number(rows) as usize, bytes: bytes.max(1) }
+    /// Returns the bytes on the wire that the worker's budget allows for a chunk, and again for a batch of changes.
+    fn claim(&mut self) -> usize {
+        let threads = if self.snapshots.remaining() > 0 { threads::count(&self.config) } else { 1 };
+        (self.memory.claim(threads * MEMORY_BYTES) / MEMORY_PER_WIRE_BYTE).max(1)
     }
 
     fn report_snapshot(&mut self) {

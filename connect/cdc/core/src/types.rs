@@ -201,3 +201,12 @@ fn with_clock(mut text: String, micros: i64, places: usize) -> Value {
     text.truncate(length);
     Value::String(text + "Z")
 }
+
+/// Checks text that is not ASCII several times as fast as `str::from_utf8`.
+#[must_use]
+pub fn utf8(bytes: &[u8]) -> Option<&str> {
+    match encoding_rs::UTF_8.decode_without_bom_handling_and_without_replacement(bytes)? {
+        std::borrow::Cow::Borrowed(text) => Some(text),
+        std::borrow::Cow::Owned(_) => unreachable!("valid UTF-8 needs no conversion"),
+    }
+}

@@ -5,6 +5,7 @@ use crate::{
     ddl::{self, Action, Definition, Session},
     error::{Error, Result},
 };
+use klamm_cdc::journal::MapEdit;
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -20,6 +21,55 @@ struct Database {
     charset: Option<String>,
     /// `None` for a table that exists with an unknown definition. `CREATE TABLE IF NOT EXISTS` must not define it.
     tables: BTreeMap<String, Option<Arc<Table>>>,
+}
+
+/// The difference between two catalogs. The names of its fields are a format.
+#[derive(Serialize, Deserialize)]
+pub struct CatalogEdit {
+    dropped: Vec<String>,
+    changed: Vec<DatabaseEdit>,
+}
+
+#[derive(Serialize, Deserialize)]
+struct DatabaseEdit {
+    name: String,
+    charset: Option<String>,
+    tables: MapEdit<String, Option<Arc<Table>>>,
+}
+
+impl CatalogEdit {
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.dropped.is_empty() && self.changed.is_empty()
+    }
+
+    /// Makes `copy` equal to `current`, and returns what that took.
+    pub fn follow(copy: &mut Catalog, current: &Catalog) -> Self {
+        let dropped = copy.databases.extract_if(.., |name, _| !current.databases.contains_key(name));
+        let dropped = dropped.map(|(name, _)| name).collect();
+
+        let mut changed = Vec::new();
+        for (name, database) in &current.databases {
+            if copy.databases.get(name) != Some(database) {
+                let known = copy.databases.entry(name.clone()).or_default();
+                known.charset.clone_from(&database.charset);
+
+                let tables = MapEdit::follow(&mut known.tables, &database.tables);
+                changed.push(DatabaseEdit { name: name.clone(), charset: database.charset.clone(), tables });
+            }
+        }
+        Self { dropped, changed }
+    }
+
+    pub fn apply(self, catalog: &mut Catalog) {
+        catalog.databases.retain(|name, _| !self.dropped.contains(name));
+
+        for DatabaseEdit { name, charset, tables } in self.changed {
+            let database = catalog.databases.entry(name).or_default();
+            database.charset = charset;
+            tables.apply(&mut database.tables);
+        }
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -77,7 +77,7 @@ impl Charset {
 
     pub(crate) fn decode(self, bytes: &[u8]) -> Result<String> {
         let text = match self {
-            Self::Utf8 => str::from_utf8(bytes).ok().map(str::to_owned),
+            Self::Utf8 => klamm_cdc::types::utf8(bytes).map(str::to_owned),
             Self::Utf32 => bytes
                 .chunks(4)
                 .map(|unit| char::from_u32(u32::from_be_bytes(unit.try_into().ok()?)))

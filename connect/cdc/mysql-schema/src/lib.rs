@@ -19,7 +19,7 @@ mod table_map;
 mod tests;
 mod values;
 
-pub use catalog::{Catalog, Change, ChangeKind};
+pub use catalog::{Catalog, CatalogEdit, Change, ChangeKind};
 pub use columns::{Columns, Mapping};
 pub use ddl::{ColumnHistory, Reference, Statement};
 pub use error::Error;

@@ -82,7 +82,7 @@ impl RowReader for MySqlReader {
         let layout = self.layout(&name).await?;
 
         let Self { server, connection, snapshots, source, .. } = self;
-        let chunk = snapshots.read_after(connection, &name, layout, after, limits).await?;
+        let chunk = snapshots.read_after(server, connection, &name, layout, after, limits).await?;
         snapshots.high_mark = server.read_head(connection).await?;
 
         let provenance =

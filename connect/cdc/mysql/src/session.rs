@@ -8,7 +8,9 @@ use crate::{
     source::Provenance,
     stream::Stream,
 };
-use klamm_cdc::{ChunkRange, ChunkRead, Config, Event, Limits, ListedTable, Resume, Session, TableName};
+use klamm_cdc::{
+    Chunk, ChunkRange, ChunkRead, Config, Event, Limits, ListedTable, Resume, Session, TableName,
+};
 use klamm_cdc_mysql_schema::{self as schema, Flavor};
 use klamm_connect_api::{self as api, Position, Remarks, async_trait};
 use klamm_connect_core::Struct;
@@ -39,7 +41,12 @@ impl BinlogSession {
         }
 
         let stream = Stream::open(server.into(), connection, class, resume, remarks).await?;
-        Ok(Self { stream, snapshots: Snapshots::default(), failure: None, review_at: Instant::now() })
+        Ok(Self {
+            stream,
+            snapshots: Snapshots::new(config, remarks),
+            failure: None,
+            review_at: Instant::now(),
+        })
     }
 }
 
@@ -74,6 +81,7 @@ impl Session for BinlogSession {
             definitions.review_cascades(connection).await?;
             self.review_at = Instant::now() + REVIEW_INTERVAL;
         }
+        self.snapshots.threads.review();
         definitions.report_coverage()?;
         Ok(definitions.list())
     }
@@ -90,6 +98,12 @@ impl Session for BinlogSession {
 
         let name = schema::TableName::new(&table.namespace, &table.table);
         Ok(self.snapshots.read_chunk(&mut self.stream, &name, range, limits).await?)
+    }
+
+    async fn read_small_tables(&mut self, tables: &[TableName], limits: Limits) -> api::Result<Vec<Chunk>> {
+        let names =
+            Vec::from_iter(tables.iter().map(|name| schema::TableName::new(&name.namespace, &name.table)));
+        Ok(self.snapshots.read_small(&mut self.stream, names, limits).await?)
     }
 
     fn has_passed_chunk(&self) -> bool {

@@ -2,28 +2,31 @@
 //!
 //! Rows are read with the stream's definition. If DDL lies between the stream and the view, the query fails or the
 //! stream reports the DDL before it passes the chunk. Either way the chunk is read again.
+//!
+//! Further [threads](Threads) and small tables are read by single statements after a proven view. Each sees at least as
+//! much as that view, and the high mark is read again behind them.
 
 mod ranges;
+mod rows;
 
 pub use ranges::hash_range;
 
 use crate::{
     binlog::Coordinates,
     check,
-    client::{Connection, Row, quote_name, quote_table},
+    client::{Connection, quote_name, quote_table},
     definitions::{Layout, lookup::Doubt},
     failure::{Failure, Result, code},
-    server,
+    server::{self, Server},
     stream::Stream,
     view,
 };
-use klamm_cdc::{Chunk, ChunkRange, ChunkRead, Cursor, Limits};
+use klamm_cdc::{Chunk, ChunkRange, ChunkRead, Config, FIRST_ROWS, Limits, Threads};
 use klamm_cdc_mysql_schema::TableName;
-use klamm_connect_api::Notice;
+use klamm_connect_api::{Notice, Remarks};
+use rows::Select;
 use std::{sync::Arc, time::Duration};
 
-/// The size of rows is unknown at first, and a result cannot be cut off.
-const FIRST_CHUNK_ROWS: usize = 256;
 const VIEW_ATTEMPTS: u32 = 6;
 
 #[derive(Default)]
@@ -34,18 +37,14 @@ pub struct Snapshots {
     running: Option<Select>,
     /// The average size of a row in the last chunk.
     row_bytes: Option<(TableName, usize)>,
-}
-
-struct Select {
-    layout: Arc<Layout>,
-    /// `None` for the whole table.
-    row_limit: Option<usize>,
-    /// Stands for the names, types and collations of the key's columns.
-    order: String,
-    time_us: i64,
+    pub threads: Threads<Connection>,
 }
 
 impl Snapshots {
+    pub fn new(config: &Config, remarks: &Remarks) -> Self {
+        Self { threads: Threads::new(config, remarks), ..Self::default() }
+    }
+
     pub async fn read_chunk(
         &mut self,
         stream: &mut Stream,
@@ -54,7 +53,10 @@ impl Snapshots {
         limits: Limits,
     ) -> Result<ChunkRead> {
         if let Some(select) = self.running.take() {
-            return self.fetch(&mut stream.connection, name, select, limits).await.map(ChunkRead::Rows);
+            return self
+                .fetch_whole(&mut stream.connection, Select { limits, ..select })
+                .await
+                .map(ChunkRead::Rows);
         }
 
         let Some(definition) = stream.definitions.table(name).cloned() else {
@@ -104,7 +106,8 @@ impl Snapshots {
 
         let chunk = match range {
             ChunkRange::After(cursor) => {
-                self.read_after(&mut stream.connection, name, layout, cursor.as_deref(), limits).await?
+                let Stream { server, connection, .. } = stream;
+                self.read_after(server, connection, name, layout, cursor.as_deref(), limits).await?
             }
             // Its rows are delivered at once, so the stream cannot report DDL in time.
             ChunkRange::Whole if !is_current(stream, name, &layout).await? => {
@@ -114,15 +117,10 @@ impl Snapshots {
             ChunkRange::Whole => {
                 let time_us = server::read_clock(&mut stream.connection).await?;
                 // InnoDB keeps no order of the inserts, so the key is all that orders an outbox.
-                let columns = &layout.definition.columns;
-                let key =
-                    Vec::from_iter(layout.table.key.iter().map(|index| quote_name(&columns[*index].name)));
-                let order =
-                    if key.is_empty() { String::new() } else { format!(" ORDER BY {}", key.join(", ")) };
-                stream.connection.start_query(&(select_all(name, &layout) + &order)).await?;
+                stream.connection.start_query(&select_ordered(name, &layout)).await?;
 
-                let select = Select { layout, row_limit: None, order: String::new(), time_us };
-                let chunk = self.fetch(&mut stream.connection, name, select, limits).await?;
+                let select = Select { layout, limits, order: None, time_us };
+                let chunk = self.fetch_whole(&mut stream.connection, select).await?;
                 stream.definitions.note_whole_read(name, &visible);
                 stream.views.insert(chunk.table.name.clone(), visible);
                 chunk
@@ -134,6 +132,7 @@ impl Snapshots {
 
     pub async fn read_after(
         &mut self,
+        server: &Arc<Server>,
         connection: &mut Connection,
         name: &TableName,
         layout: Arc<Layout>,
@@ -141,67 +140,83 @@ impl Snapshots {
         limits: Limits,
     ) -> Result<Chunk> {
         let time_us = server::read_clock(connection).await?;
-        let row_limit = self.row_limit(name, limits);
+        let row_bytes = self.row_bytes.as_ref().filter(|(table, _)| table == name).map(|(_, bytes)| *bytes);
+        let (count, limits) = self.threads.divide(limits, row_bytes, cursor.is_some());
         let columns = &layout.definition.columns;
         let key: Vec<_> = layout.table.key.iter().map(|index| columns[*index].name.as_str()).collect();
 
         let (order, is_long) = read_order(connection, &quote_table(name), &key).await?;
-        let sql = select_all(name, &layout)
-            + &range_clauses(&key, &is_long, &decode_cursor(cursor, &order), row_limit);
-        connection.start_query(&sql).await?;
+        let sql = select_all(name, &layout) + &range_clauses(&key, &is_long, &decode_cursor(cursor, &order));
+        let select = Select { layout, limits, order: Some(order), time_us };
 
-        self.fetch(connection, name, Select { layout, row_limit: Some(row_limit), order, time_us }, limits)
-            .await
-    }
-
-    fn row_limit(&self, name: &TableName, limits: Limits) -> usize {
-        let known = self.row_bytes.as_ref().filter(|(table, _)| table == name);
-        known.map_or(FIRST_CHUNK_ROWS, |(_, bytes)| limits.bytes / bytes).min(limits.rows).max(1)
-    }
-
-    async fn fetch(
-        &mut self,
-        connection: &mut Connection,
-        name: &TableName,
-        select: Select,
-        limits: Limits,
-    ) -> Result<Chunk> {
-        let Select { layout, row_limit, order, time_us } = &select;
-        let table = layout.table.clone();
-        let mut chunk = Chunk {
-            key: table.key.clone(),
-            table,
-            rows: Vec::new(),
-            cursor: None,
-            is_last: true,
-            time_us: *time_us,
-        };
-
-        let mut bytes = 0;
-        let mut last = None;
-        while let Some(row) = connection.next_row().await? {
-            // The query has asked for one row more than the chunk takes, to tell whether it is the last.
-            if row_limit.is_some_and(|limit| chunk.rows.len() >= limit || bytes > limits.bytes) {
-                chunk.is_last = false;
-                continue;
-            }
-
-            bytes += row.0.len();
-            chunk.rows.push(convert(layout, &row)?);
-            last = Some(row);
-
-            if row_limit.is_none() && (chunk.rows.len() >= limits.rows || bytes >= limits.bytes) {
-                self.running = Some(select);
-                return Ok(Chunk { is_last: false, ..chunk });
-            }
-        }
+        let parts = self.threads.start(count, limits.rows, |idle, slice| {
+            select.clone().read_part(server.clone(), idle, sql.clone(), slice)
+        });
+        connection.start_query(&format!("{sql} LIMIT {}", limits.rows + 1)).await?;
+        let mut chunk = select.take_and_end(connection).await?;
+        // A thread can queue behind DDL that waits for this transaction.
         connection.query("COMMIT").await?;
 
-        if let Some(last) = last.filter(|_| row_limit.is_some()) {
-            chunk.cursor = Some(encode_cursor(layout, order, &last)?);
-            self.row_bytes = Some((name.clone(), bytes.div_ceil(chunk.rows.len())));
+        if count > 1 {
+            self.threads.extend(&mut chunk, parts).await;
+            self.high_mark = server.read_head(connection).await?;
+        }
+        if !chunk.rows.is_empty() {
+            self.row_bytes = Some((name.clone(), chunk.bytes.div_ceil(chunk.rows.len())));
         }
         Ok(chunk)
+    }
+
+    async fn fetch_whole(&mut self, connection: &mut Connection, select: Select) -> Result<Chunk> {
+        let chunk = select.take(connection).await?;
+
+        if chunk.is_last {
+            connection.query("COMMIT").await?;
+        } else {
+            self.running = Some(select);
+        }
+        Ok(chunk)
+    }
+
+    /// Takes one round trip for each table. An obstacle only ends the series: the table's own chunk reports it.
+    pub async fn read_small(
+        &mut self,
+        stream: &mut Stream,
+        names: Vec<TableName>,
+        mut room: Limits,
+    ) -> Result<Vec<Chunk>> {
+        let time_us = server::read_clock(&mut stream.connection).await?;
+        let mut chunks = Vec::new();
+
+        for name in names {
+            let definition = stream.definitions.table(&name).cloned();
+            let layout = definition.and_then(|definition| stream.definitions.layout(&name, &definition).ok());
+            let Some(layout) = layout.filter(|layout| !layout.table.key.is_empty()) else { break };
+
+            let limits = Limits { rows: room.rows.min(FIRST_ROWS), ..room };
+            let sql = format!("{} LIMIT {}", select_ordered(&name, &layout), limits.rows + 1);
+            let read = async {
+                stream.connection.start_query(&sql).await?;
+                Select { layout, limits, order: None, time_us }.take_and_end(&mut stream.connection).await
+            };
+
+            match read.await {
+                Ok(chunk) if chunk.is_last => {
+                    room.spend(&chunk);
+                    chunks.push(chunk);
+                }
+                Ok(_) | Err(Failure::Server { .. }) => break,
+                Err(failure) if failure.is_outage() => return Err(failure),
+                Err(_) => {
+                    // The result is partly read.
+                    stream.connection = stream.server.connect().await?;
+                    break;
+                }
+            }
+        }
+
+        self.high_mark = stream.server.read_head(&mut stream.connection).await?;
+        Ok(chunks)
     }
 }
 
@@ -280,15 +295,12 @@ fn select_all(name: &TableName, layout: &Layout) -> String {
     format!("SELECT {} FROM {}", cells.join(", "), quote_table(name))
 }
 
-fn convert(layout: &Layout, row: &Row) -> Result<klamm_cdc::Row> {
-    let mut cells = row.cells();
-    let mut values = Vec::with_capacity(layout.table.columns.len());
+fn select_ordered(name: &TableName, layout: &Layout) -> String {
+    let columns = &layout.definition.columns;
+    let key = Vec::from_iter(layout.table.key.iter().map(|index| quote_name(&columns[*index].name)));
+    let order = if key.is_empty() { String::new() } else { format!(" ORDER BY {}", key.join(", ")) };
 
-    for index in 0..layout.table.columns.len() {
-        let cell = cells.next().ok_or_else(|| Failure::damaged("a row lacks a column"))??;
-        values.push(layout.columns.snapshot_value(index, cell)?);
-    }
-    Ok(values)
+    select_all(name, layout) + &order
 }
 
 /// Also returns whether each column of the key is a `TEXT` or a `BLOB`.
@@ -309,19 +321,6 @@ async fn read_order(connection: &mut Connection, table: &str, key: &[&str]) -> R
     Ok((format!("{:08x}", hasher.finalize()), is_long))
 }
 
-/// A JSON array with the order, and an SQL literal for each column of the key.
-fn encode_cursor(layout: &Layout, order: &str, row: &Row) -> Result<Cursor> {
-    let mut parts = vec![order.to_owned()];
-
-    for index in &layout.table.key {
-        let cell = row.cells().nth(*index).transpose()?.flatten();
-        parts.push(
-            layout.columns.key_literal(*index, cell.ok_or_else(|| Failure::damaged("a key is NULL"))?)?,
-        );
-    }
-    Ok(serde_json::Value::from(parts).to_string())
-}
-
 /// Returns no literals if the rows now have another order.
 fn decode_cursor(cursor: Option<&str>, order: &str) -> Vec<String> {
     let parts: Vec<String> = cursor.and_then(|cursor| serde_json::from_str(cursor).ok()).unwrap_or_default();
@@ -332,7 +331,7 @@ fn decode_cursor(cursor: Option<&str>, order: &str) -> Vec<String> {
 ///
 /// They sort only by the beginning of a long value, and compare all of it, which would skip rows. So both use the part
 /// that an index can hold, and then a hash.
-fn range_clauses(key: &[&str], is_long: &[bool], after: &[String], row_limit: usize) -> String {
+fn range_clauses(key: &[&str], is_long: &[bool], after: &[String]) -> String {
     let terms = |parts: Vec<String>| {
         let all = || parts.iter().zip(is_long);
         let cut =
@@ -348,5 +347,5 @@ fn range_clauses(key: &[&str], is_long: &[bool], after: &[String], row_limit: us
         Some(rest) => Some(format!("{column} > {value} OR ({column} = {value} AND ({rest}))")),
     });
     let filter = condition.map(|condition| format!(" WHERE {condition}")).unwrap_or_default();
-    format!("{filter} ORDER BY {} LIMIT {}", key.join(", "), row_limit + 1)
+    format!("{filter} ORDER BY {}", key.join(", "))
 }

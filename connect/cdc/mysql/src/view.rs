@@ -18,6 +18,7 @@ use crate::{
 };
 use serde::{Deserialize, Serialize};
 
+pub const ISOLATION: &str = "SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ";
 const START: &str = "START TRANSACTION WITH CONSISTENT SNAPSHOT, READ ONLY";
 
 /// The transactions that a view is proven to see. It may see more.
@@ -82,7 +83,7 @@ pub async fn open(
         return Ok(None);
     }
 
-    connection.query("SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ").await?;
+    connection.query(ISOLATION).await?;
     let visible = if server.is_mariadb() {
         connection.query(START).await?;
         Some(Visible::Before(read_view_position(connection).await?))

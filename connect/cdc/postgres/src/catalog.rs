@@ -4,13 +4,14 @@
 use crate::{
     client::{Failure, literal},
     pgoutput::{Relation, RelationColumn, ReplicaIdentity},
+    reader::Damage,
     server::Context,
     settings,
     types::Types,
 };
 use klamm_cdc::TableName;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, fmt::Display};
 
 /// The column numbers of the record key of the table `c`: its primary key, or the first unique index by name.
 pub const KEY: &str = "(
@@ -237,21 +238,21 @@ pub async fn list_other_tables(
     context.connection.select(&sql).await
 }
 
-/// The result also has the types of `streamed`, which the table may not use anymore.
+/// Returns a definition for each OID. It also has the types of `streamed`, which the table may not use anymore.
 pub async fn describe(
     context: &mut Context,
-    oid: u32,
+    oids: &[u32],
     streamed: &[RelationColumn],
-) -> Result<Definition, Failure> {
-    let type_oids: Vec<_> = streamed.iter().map(|column| column.type_oid.to_string()).collect();
+) -> Result<Vec<Definition>, Failure> {
+    let type_oids: Vec<_> = streamed.iter().map(|column| column.type_oid).collect();
     let is_listed = if context.server.version >= 15 { "a.attnum = ANY (r.prattrs::int2[])" } else { "NULL" };
     let has_generated = if context.server.version >= 18 { "a.attgenerated = p.pubgencols" } else { "false" };
 
     // With a table as its second argument, `pg_get_expr` would lock it. Only generated columns need that.
     let sql = format!(
-        "WITH RECURSIVE used (oid) AS (
-            SELECT unnest('{{{}}}'::oid[] || ARRAY(SELECT atttypid FROM pg_attribute WHERE attrelid = {oid}))
-            UNION SELECT unnest(ARRAY[typbasetype, typelem]) FROM pg_type JOIN used USING (oid)
+        "SELECT found.* FROM unnest($1) WITH ORDINALITY wanted (id, place), LATERAL (WITH RECURSIVE used (oid) AS (
+            SELECT unnest($2 || ARRAY(SELECT atttypid FROM pg_attribute WHERE attrelid = wanted.id))
+            UNION SELECT unnest((SELECT ARRAY[typbasetype, typelem] FROM pg_type WHERE oid = used.oid)) FROM used
          ), attribute AS (
             SELECT a.attnum, a.attname AS name, a.atttypid::int8 AS type_oid, a.atttypmod AS modifier,
                 a.attcollation::int8 AS collation, a.attnotnull OR t.typnotnull IS TRUE AS is_required,
@@ -259,14 +260,15 @@ pub async fn describe(
                 a.attgenerated > '' AS is_generated,
                 NOT a.attisdropped AND coalesce({is_listed}, a.attgenerated = '' OR {has_generated}, false)
                     AS is_published,
-                array_position({IDENTITY}, a.attnum) IS NOT NULL AS is_identity,
-                array_position({KEY}, a.attnum) AS key_position
-            FROM pg_class c JOIN pg_attribute a ON a.attrelid = c.oid AND a.attnum > 0
+                array_position(k.identity, a.attnum) IS NOT NULL AS is_identity,
+                array_position(k.key, a.attnum) AS key_position
+            FROM pg_class c CROSS JOIN LATERAL (SELECT {KEY} AS key, {IDENTITY} AS identity OFFSET 0) k
+                JOIN pg_attribute a ON a.attrelid = c.oid AND a.attnum > 0
                 LEFT JOIN pg_type t ON t.oid = a.atttypid
                 LEFT JOIN pg_attrdef d ON d.adrelid = c.oid AND d.adnum = a.attnum
                 LEFT JOIN pg_publication p ON {}
                 LEFT JOIN pg_publication_rel r ON r.prpubid = p.oid AND r.prrelid = c.oid
-            WHERE c.oid = {oid}
+            WHERE c.oid = wanted.id
          ), described AS (
             SELECT t.oid, n.nspname AS schema, t.typname AS name,
                 t.typtype = 'b' OR n.nspname = 'pg_catalog' AS is_base,
@@ -275,23 +277,29 @@ pub async fn describe(
                 (SELECT array_agg(enumlabel ORDER BY enumsortorder) FROM pg_enum WHERE enumtypid = t.oid) AS labels
             FROM pg_type t JOIN pg_namespace n ON n.oid = t.typnamespace WHERE t.oid = ANY (ARRAY(TABLE used))
          )
-         SELECT (SELECT relreplident FROM pg_class WHERE oid = {oid}) AS identity,
-            (SELECT {ANCESTORS} FROM pg_class c WHERE c.oid = {oid}) AS ancestors,
+         SELECT (SELECT relreplident FROM pg_class WHERE oid = wanted.id) AS identity,
+            (SELECT {ANCESTORS} FROM pg_class c WHERE c.oid = wanted.id) AS ancestors,
             (SELECT coalesce(json_agg(attribute ORDER BY attnum), '[]') FROM attribute) AS attributes,
             (SELECT coalesce(json_object_agg(oid, described), '{{}}') FROM described) AS types,
             (SELECT coalesce(json_object_agg(g.name, ARRAY(SELECT name FROM attribute WHERE attnum = ANY ({}))), '{{}}')
-                FROM attribute g JOIN pg_attrdef d ON d.adrelid = {oid} AND d.adnum = g.attnum WHERE g.is_generated
-            ) AS inputs",
-        type_oids.join(","),
+                FROM attribute g JOIN pg_attrdef d ON d.adrelid = wanted.id AND d.adnum = g.attnum WHERE g.is_generated
+            ) AS inputs
+         ) found ORDER BY place",
         is_own_publication(context),
         numbers("varattno"),
     );
-    let mut definition: Definition = context.connection.select_one(&sql).await?;
-
-    if definition.attributes.iter().any(|attribute| attribute.is_generated && !attribute.is_published) {
-        definition.generated = list_generated(context, oid, has_generated).await?;
+    let mut definitions: Vec<Definition> =
+        context.connection.select_prepared("describe_tables", &sql, &[oids, &type_oids]).await?;
+    if definitions.len() != oids.len() {
+        return Err(Damage::Inconsistent("a query has returned another number of rows").into());
     }
-    Ok(definition)
+
+    for (definition, oid) in definitions.iter_mut().zip(oids) {
+        if definition.attributes.iter().any(|attribute| attribute.is_generated && !attribute.is_published) {
+            definition.generated = list_generated(context, *oid, has_generated).await?;
+        }
+    }
+    Ok(definitions)
 }
 
 /// The values of these fields in the expression `d`. Its tree names columns, functions and types alike in all versions.
@@ -338,7 +346,7 @@ async fn list_generated(
 }
 
 /// An expression for the publication's row filter as text. The caller must have locked the table.
-pub fn row_filter(context: &Context, oid: u32) -> String {
+pub fn row_filter(context: &Context, oid: impl Display) -> String {
     if context.server.version < 15 {
         return "'true'".to_owned();
     }

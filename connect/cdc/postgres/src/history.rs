@@ -97,9 +97,9 @@ pub async fn list_columns(context: &mut Context, oids: &[u32]) -> Result<Vec<Col
                 LEFT JOIN pg_attrdef d ON d.adrelid = a.attrelid AND d.adnum = a.attnum
             WHERE a.attrelid = c.oid AND a.attnum > 0
          ) k) AS columns
-         FROM pg_class c WHERE c.oid = ANY (ARRAY{oids:?}::oid[])"
+         FROM pg_class c WHERE c.oid = ANY ($1)"
     );
-    context.connection.select(&sql).await
+    context.connection.select_prepared("list_columns", &sql, &[oids]).await
 }
 
 impl ColumnHistory {

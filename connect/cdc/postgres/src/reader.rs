@@ -57,7 +57,7 @@ impl<'a> Reader<'a> {
     }
 
     pub fn text(&mut self, length: usize) -> Result<&'a str, Damage> {
-        str::from_utf8(self.bytes(length)?).map_err(|_| Damage::Encoding)
+        klamm_cdc::types::utf8(self.bytes(length)?).ok_or(Damage::Encoding)
     }
 
     /// Reads text that ends with a zero byte.

@@ -19,7 +19,7 @@ use crate::{
     tables::Tables,
 };
 use klamm_cdc::{
-    ChunkRange, ChunkRead, Config, Event, Limits, ListedTable, Opened, Resume, Session, SnapshotMode,
+    Chunk, ChunkRange, ChunkRead, Config, Event, Limits, ListedTable, Opened, Resume, Session, SnapshotMode,
     TableName,
 };
 use klamm_connect_api::{Error, Position, Remarks, Result, async_trait};
@@ -110,7 +110,7 @@ pub async fn open(config: &Arc<Config>, resume: Option<Resume<'_>>, remarks: &Re
         last_heard: Instant::now(),
         changes: Changes::new(config, offset, resume.is_some())?,
         tables,
-        snapshots: Snapshots::default(),
+        snapshots: Snapshots::new(endpoint, config, remarks),
     })))
 }
 
@@ -330,6 +330,7 @@ impl Session for PostgresSession {
 
     async fn tables(&mut self) -> Result<Vec<ListedTable>> {
         self.tables.inserts.check_stream()?;
+        self.snapshots.threads.review();
         self.tables.list(&mut self.context, self.changes.tracker.offset.position).await
     }
 
@@ -340,6 +341,10 @@ impl Session for PostgresSession {
         limits: Limits,
     ) -> Result<ChunkRead> {
         self.snapshots.read(&mut self.context, &mut self.tables, table, range, limits).await
+    }
+
+    async fn read_small_tables(&mut self, tables: &[TableName], limits: Limits) -> Result<Vec<Chunk>> {
+        self.snapshots.read_small(&mut self.context, &mut self.tables, tables, limits).await
     }
 
     fn has_passed_chunk(&self) -> bool {

@@ -4,16 +4,21 @@
 //! 2. The view must see all that the stream has passed. This session knows its own transactions. One that an earlier
 //!    session passed, or that wrote before the table was published, holds a lock on the table until it is visible.
 //! 3. All that the view sees has committed before the end of the WAL. That is the mark which the stream must reach.
+//!
+//! Further [threads](Threads) import the view, so all of that holds for their rows too.
 
 mod ranges;
+mod rows;
+mod small;
 
 pub use ranges::hash_range;
 
 use crate::{
     catalog::{self, Definition, TableSummary},
-    client::{ANSWER_TIMEOUT, Failure, identifier, literal, qualified},
+    client::{ANSWER_TIMEOUT, Connection, Endpoint, Failure, identifier, literal, qualified},
     layout::Layout,
     lsn::Lsn,
+    pgoutput::RelationColumn,
     probe,
     server::{Context, Server},
     settings::QUERY_TIMEOUT,
@@ -21,12 +26,13 @@ use crate::{
     types,
     visibility::View,
 };
-use klamm_cdc::{Chunk, ChunkRange, ChunkRead, Limits, Table, TableName};
-use klamm_connect_api::{Error, Notice, Result};
+use klamm_cdc::{Chunk, ChunkRange, ChunkRead, Config, Limits, Parts, Table, TableName, Threads};
+use klamm_connect_api::{Error, Notice, Remarks, Result};
+use rows::{Assignment, Query};
 use std::{collections::HashMap, sync::Arc, time::Duration};
 
-/// The size of a table's rows is unknown until its first chunk.
-const FIRST_ROWS: usize = 256;
+/// For a transaction that must not queue for a lock.
+const BRIEF_LOCKS: &str = "SET LOCAL lock_timeout = 10";
 
 #[derive(Default)]
 pub struct Snapshots {
@@ -42,15 +48,9 @@ pub struct Snapshots {
     unfinished: Option<Query>,
     /// A table with its OID that has taken the name of another. It claims the name when the stream reaches the mark.
     pub successor: Option<(u32, Arc<Table>)>,
-    /// Its rows are not sent, so their view need not agree with a stream.
-    lacks_stream: bool,
-}
-
-struct Query {
-    layout: Layout,
-    limit: usize,
-    /// Begins each cursor, and changes with the order of the key.
-    order: String,
+    pub threads: Threads<Connection>,
+    /// `None` if there is no stream. The rows are then not sent, so their view need not agree with one.
+    endpoint: Option<Arc<Endpoint>>,
 }
 
 enum Obstacle {
@@ -84,8 +84,16 @@ fn changed(name: &TableName) -> Notice {
 }
 
 impl Snapshots {
+    pub fn new(endpoint: Endpoint, config: &Config, remarks: &Remarks) -> Self {
+        Self { threads: Threads::new(config, remarks), endpoint: Some(endpoint.into()), ..Self::default() }
+    }
+
     pub fn without_stream() -> Self {
-        Self { lacks_stream: true, ..Self::default() }
+        Self::default()
+    }
+
+    fn has_stream(&self) -> bool {
+        self.endpoint.is_some()
     }
 
     pub async fn read(
@@ -104,23 +112,23 @@ impl Snapshots {
             |cause| ChunkRead::Later(waiting(name, cause, "It continues when the connector has caught up."));
 
         let attempt = async {
-            if !self.lacks_stream && tables.is_joining(table.oid) {
+            if self.has_stream() && tables.is_joining(table.oid) {
                 return Ok(behind("the stream has not reached the publication of its updates"));
             }
-            if !self.lacks_stream && !tables.holds(name, table.oid) {
+            if self.has_stream() && !tables.holds(name, table.oid) {
                 self.mark_successor(context, tables, &table, identity).await?;
                 return Ok(behind("the stream has not passed the former table of that name"));
             }
             self.successor = None;
 
-            let query = match self.unfinished.take() {
-                Some(query) => query,
+            let (query, parts) = match self.unfinished.take() {
+                Some(query) => (Query { limits, ..query }, Parts::default()),
                 None => {
                     let filter = self.begin(context, tables, &table, identity).await?;
                     self.start_query(context, tables, &table, &filter, range, limits).await?
                 }
             };
-            self.fetch(context, tables, query, range, limits).await.map(ChunkRead::Rows)
+            self.fetch(context, tables, query, parts).await.map(ChunkRead::Rows)
         };
 
         let notice = match attempt.await {
@@ -172,9 +180,7 @@ impl Snapshots {
         identity: String,
     ) -> Result<String, Obstacle> {
         let name = table.table_name();
-        if !self.lacks_stream && !self.writers.contains_key(&identity) {
-            self.writers.insert(identity.clone(), find_writers(context, table).await?);
-        }
+        self.find_writers(context, &[(table.clone(), identity.clone())]).await?;
 
         let sql = format!(
             "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; LOCK TABLE {} IN ACCESS SHARE MODE;
@@ -189,10 +195,7 @@ impl Snapshots {
         }
 
         self.view = tables.take_view(context).await?;
-        let writers = self.writers.entry(identity).or_default();
-        writers.retain(|xid| !self.view.has_ended(*xid));
-
-        if let Some(xid) = writers.first().or(tables.unseen.first()) {
+        if let Some(xid) = self.unended_writer(tables, &identity) {
             let remedy = "Find it by backend_xid in pg_stat_activity, or in pg_prepared_xacts, and end it.";
             return Err(Obstacle::Passing(waiting(
                 &name,
@@ -203,34 +206,55 @@ impl Snapshots {
         Ok(row.get(1)?)
     }
 
+    /// Asks once for each identity, before its first view.
+    async fn find_writers(
+        &mut self,
+        context: &mut Context,
+        group: &[(TableSummary, String)],
+    ) -> Result<(), Failure> {
+        let new = group.iter().filter(|(_, identity)| !self.writers.contains_key(identity));
+        let new: HashMap<_, _> = new.map(|(table, identity)| (table.oid, identity)).collect();
+        if new.is_empty() || !self.has_stream() {
+            return Ok(());
+        }
+
+        let found = list_writers(context, &Vec::from_iter(new.keys().copied())).await?;
+        for (oid, identity) in new {
+            let own = found.iter().filter(|(table, _)| *table == oid).map(|(_, xid)| *xid);
+            self.writers.insert(identity.clone(), own.collect());
+        }
+        Ok(())
+    }
+
+    /// Returns a transaction that the view must see, and does not.
+    fn unended_writer(&mut self, tables: &Tables, identity: &str) -> Option<u32> {
+        let writers = self.writers.entry(identity.to_owned()).or_default();
+        writers.retain(|xid| !self.view.has_ended(*xid));
+        writers.first().or(tables.unseen.first()).copied()
+    }
+
     async fn start_query(
-        &self,
+        &mut self,
         context: &mut Context,
         tables: &mut Tables,
         table: &TableSummary,
         filter: &str,
         range: &ChunkRange,
         limits: Limits,
-    ) -> Result<Query, Obstacle> {
+    ) -> Result<(Query, Parts<Connection>), Obstacle> {
         let name = table.table_name();
         let (layout, definition) = tables.describe(context, table).await?;
-
-        let cells = layout.relation.columns.iter().enumerate();
-        let mut cells: Vec<_> = cells
-            .map(
-                |(cell, column)| {
-                    if layout.uses_cell(cell) { identifier(&column.name) } else { "NULL".to_owned() }
-                },
-            )
-            .collect();
-        cells.extend(layout.generators.iter().map(|generator| identifier(&generator.column.name)));
-        let select = format!("SELECT {} FROM {} WHERE ({filter})", cells.join(", "), source(table));
+        let select = select_all(&layout, table, filter);
+        let time_us = self.view.micros;
 
         if *range == ChunkRange::Whole {
             let is_outbox = context.config.is_routed(&name).map_err(Error::from)?;
             let order = if is_outbox { insertion_order(context, table).await? } else { String::new() };
             context.connection.send(&(select + &order)).await?;
-            return Ok(Query { layout, limit: usize::MAX, order: String::new() });
+            return Ok((
+                Query { layout: tables.share(layout), limits, order: None, time_us },
+                Parts::default(),
+            ));
         }
 
         let key = KeyOrder::of(&layout, &definition).ok_or_else(|| Obstacle::Passing(changed(&name)))?;
@@ -241,17 +265,37 @@ impl Snapshots {
             }
             _ => None,
         };
-        let fitting = self.row_bytes.get(&table.oid).map_or(FIRST_ROWS, |bytes| limits.bytes / bytes);
-        let limit = fitting.min(limits.rows).max(1);
-
-        let sql = format!(
-            "{}{select} AND {} ORDER BY {} LIMIT {limit} + 1",
-            key.preparation(),
+        let select = format!(
+            "{select} AND {} ORDER BY {}",
             condition.as_deref().unwrap_or("true"),
-            key.columns.join(", "),
+            key.columns.join(", ")
         );
-        context.connection.send(&sql).await?;
-        Ok(Query { layout, limit, order: key.order })
+
+        let has_cursor = matches!(range, ChunkRange::After(Some(_)));
+        let (count, limits) =
+            self.threads.divide(limits, self.row_bytes.get(&table.oid).copied(), has_cursor);
+        let preparation = key.preparation();
+        let query = Query { layout: tables.share(layout), limits, order: Some(key.order), time_us };
+
+        let mut parts = Parts::default();
+        if let Some(endpoint) = self.endpoint.clone().filter(|_| count > 1) {
+            let assignment = Assignment {
+                endpoint,
+                view: context.connection.query_one("SELECT pg_export_snapshot()").await?.get(0)?,
+                preparation: format!("LOCK TABLE {} IN ACCESS SHARE MODE; {preparation}", source(table)),
+                select: select.clone(),
+                query: query.clone(),
+                patience: rows_patience(context),
+            };
+            parts =
+                self.threads.start(count, limits.rows, |idle, slice| assignment.clone().read(idle, slice));
+        }
+
+        if !preparation.is_empty() {
+            context.connection.query(&preparation).await?;
+        }
+        context.connection.send(&format!("{select} LIMIT {}", limits.rows + 1)).await?;
+        Ok((query, parts))
     }
 
     async fn fetch(
@@ -259,63 +303,33 @@ impl Snapshots {
         context: &mut Context,
         tables: &mut Tables,
         mut query: Query,
-        range: &ChunkRange,
-        limits: Limits,
+        parts: Parts<Connection>,
     ) -> Result<Chunk, Obstacle> {
-        let timeout = context.config.settings.millis(&QUERY_TIMEOUT);
-        context.connection.patience = if timeout.is_zero() { Duration::MAX } else { timeout };
-
         let oid = query.layout.relation.oid;
-        let is_whole = *range == ChunkRange::Whole;
-        let layout = tables.share(&mut query.layout);
-        let mut rows = Vec::new();
-        let mut bytes = 0;
-        let mut last = None;
-        let mut is_full = false;
-        let mut has_more = false;
+        let is_whole = query.order.is_none();
 
-        while let Some(row) = context.connection.next_row().await? {
-            // The next chunk reads the surplus again: one row, or more if they are larger than expected.
-            if is_full {
-                has_more = true;
-                continue;
-            }
+        context.connection.patience = rows_patience(context);
+        let connection = &mut context.connection;
+        let mut chunk =
+            if is_whole { query.take(connection).await? } else { query.take_and_end(connection).await? };
+        connection.patience = ANSWER_TIMEOUT;
+        tables.keep_relaxed(&query.layout);
 
-            rows.push(layout.row(&row.cells()?)?);
-            bytes += row.size();
-            last = Some(row);
-
-            is_full = rows.len() >= limits.rows.min(query.limit) || bytes >= limits.bytes;
-            if is_full && is_whole {
-                has_more = true;
-                break;
-            }
-        }
-        context.connection.patience = ANSWER_TIMEOUT;
-
-        let mut cursor = None;
-        if let Some(last) = last.filter(|_| !is_whole) {
-            cursor = Some(query.order.clone() + &layout.cursor(&last.cells()?));
-            self.row_bytes.insert(oid, bytes.div_ceil(rows.len()));
-        }
-
-        let table = layout.table.clone();
-        if is_whole && has_more {
+        if is_whole && !chunk.is_last {
             self.unfinished = Some(query);
-        } else {
-            self.finish(context).await?;
-            if is_whole {
-                tables.note_whole_read(oid, self.view.clone());
-            }
+            return Ok(chunk);
         }
-        Ok(Chunk {
-            key: table.key.clone(),
-            table,
-            rows,
-            cursor,
-            is_last: !has_more,
-            time_us: self.view.micros,
-        })
+
+        connection.skip_rest().await?;
+        self.threads.extend(&mut chunk, parts).await;
+        self.finish(context).await?;
+
+        if is_whole {
+            tables.note_whole_read(oid, self.view.clone());
+        } else if !chunk.rows.is_empty() {
+            self.row_bytes.insert(oid, chunk.bytes.div_ceil(chunk.rows.len()));
+        }
+        Ok(chunk)
     }
 
     /// Ends the transaction and sets the mark. If no transaction has ended since the last mark, that one still holds.
@@ -385,6 +399,22 @@ impl KeyOrder {
     }
 }
 
+/// The longest silence while rows arrive.
+fn rows_patience(context: &Context) -> Duration {
+    let timeout = context.config.settings.millis(&QUERY_TIMEOUT);
+    if timeout.is_zero() { Duration::MAX } else { timeout }
+}
+
+fn select_all(layout: &Layout, table: &TableSummary, filter: &str) -> String {
+    let cell = |(cell, column): (usize, &RelationColumn)| {
+        if layout.uses_cell(cell) { identifier(&column.name) } else { "NULL".to_owned() }
+    };
+    let mut cells = Vec::from_iter(layout.relation.columns.iter().enumerate().map(cell));
+    cells.extend(layout.generators.iter().map(|generator| identifier(&generator.column.name)));
+
+    format!("SELECT {} FROM {} WHERE ({filter})", cells.join(", "), source(table))
+}
+
 /// A table that inherits from another is captured under its own name.
 fn source(table: &TableSummary) -> String {
     format!("{}{}", if table.is_partitioned { "" } else { "ONLY " }, qualified(&table.table_name()))
@@ -408,16 +438,19 @@ async fn insertion_order(context: &mut Context, table: &TableSummary) -> Result<
     context.connection.query_one(&sql).await?.get(0)
 }
 
-async fn find_writers(context: &mut Context, table: &TableSummary) -> Result<Vec<u32>, Failure> {
+/// Returns each table with a transaction that holds a write lock on it, or on one of its partitions.
+async fn list_writers(context: &mut Context, oids: &[u32]) -> Result<Vec<(u32, u32)>, Failure> {
     let sql = format!(
-        "WITH held AS (SELECT * FROM pg_locks WHERE granted)
-         SELECT transactionid FROM held WHERE locktype = 'transactionid' AND virtualtransaction IN (
-            SELECT virtualtransaction FROM held JOIN pg_database d ON d.oid = database AND datname = current_database()
-            WHERE mode IN ('RowExclusiveLock', 'AccessExclusiveLock')
-                AND relation IN (SELECT {0}::oid UNION SELECT relid::oid FROM pg_partition_tree({0}::oid)))",
-        table.oid
+        "WITH held AS (SELECT * FROM pg_locks WHERE granted), part AS (
+            SELECT id, relation FROM unnest(ARRAY{oids:?}::oid[]) id,
+                LATERAL (SELECT id UNION SELECT relid::oid FROM pg_partition_tree(id)) tree (relation)
+         )
+         SELECT DISTINCT id, writer.transactionid::text
+         FROM part JOIN held USING (relation) JOIN held writer USING (virtualtransaction)
+         WHERE writer.locktype = 'transactionid' AND held.mode IN ('RowExclusiveLock', 'AccessExclusiveLock')
+            AND held.database = (SELECT oid FROM pg_database WHERE datname = current_database())"
     );
-    context.connection.query(&sql).await?.iter().map(|row| row.get(0)).collect()
+    context.connection.query(&sql).await?.iter().map(|row| Ok((row.get(0)?, row.get(1)?))).collect()
 }
 
 /// If a record ends with its page, the next one begins behind a page header, which the stream does not reach.

@@ -14,7 +14,11 @@ use crate::{
     server::Context,
     visibility::View,
 };
-use klamm_cdc::{ListedTable, TableName, alterations, coverage::Coverage};
+use klamm_cdc::{
+    ListedTable, TableName, alterations,
+    coverage::Coverage,
+    journal::{self, Journal, MapEdit},
+};
 use klamm_connect_api::{Error, Notice, Result};
 use serde::{Deserialize, Serialize};
 use std::{
@@ -41,11 +45,14 @@ pub struct Tables {
     new_tables: NewTables,
     coverage: Coverage,
     is_via_root: bool,
+    /// Its copy has the other parts of the state as JSON.
+    journal: Journal<(BTreeMap<u32, Remembered>, String)>,
+    /// `None` if the state may have changed.
     encoded: Option<Arc<str>>,
 }
 
 /// It is stored with the offset.
-#[derive(Default, Deserialize, Serialize)]
+#[derive(Clone, Default, PartialEq, Deserialize, Serialize)]
 #[serde(default)]
 struct Remembered {
     name: String,
@@ -94,12 +101,19 @@ struct Remembered {
 #[derive(Deserialize)]
 struct State(BTreeMap<u32, Remembered>, Holders, NewTables, #[serde(default)] StoredInserts);
 
+/// A further line of the state: the tables that have changed, and the other parts if one of those has.
+type Edit = (MapEdit<u32, Remembered>, Option<(Holders, NewTables, StoredInserts)>);
+
 impl Remembered {
     /// Makes a new snapshot due.
     fn renew(&mut self, cause: impl Into<String>) {
         self.generation += 1;
         self.cause = Some(cause.into());
     }
+}
+
+fn encode(parts: &impl Serialize) -> String {
+    serde_json::to_string(parts).expect("numbers are valid keys")
 }
 
 /// True if the connector has sent no row of this table, and none of another under its name.
@@ -114,24 +128,37 @@ impl Tables {
             let new_tables = NewTables::new(Held::of_new_connector());
             State(BTreeMap::new(), Holders::default(), new_tables, StoredInserts::default())
         };
-        let State(remembered, holders, new_tables, stored) = state
-            .map_or_else(|| Ok(first()), serde_json::from_str)
+        let (State(mut remembered, mut holders, mut new_tables, mut stored), edits): (_, Vec<Edit>) = state
+            .map_or_else(|| Ok((first(), Vec::new())), journal::read)
             .map_err(|error| Error::Fatal(format!("cannot read the tables of the stored offset: {error}")))?;
 
+        for (tables, others) in edits {
+            tables.apply(&mut remembered);
+            if let Some(others) = others {
+                (holders, new_tables, stored) = others;
+            }
+        }
         Ok(Self { remembered, holders, new_tables, inserts: Inserts::new(stored), ..Self::default() })
     }
 
     pub fn state(&mut self) -> Arc<str> {
-        let Self { remembered, holders, new_tables, inserts, encoded, .. } = self;
-        let encode = || {
-            let text = if inserts.stored == StoredInserts::default() {
-                serde_json::to_string(&(&*remembered, &*holders, &*new_tables))
-            } else {
-                serde_json::to_string(&(&*remembered, &*holders, &*new_tables, &inserts.stored))
-            };
-            text.expect("numbers are valid keys").into()
+        let Self { remembered, holders, new_tables, inserts, journal, encoded, .. } = self;
+        let others = (&*holders, &*new_tables, &inserts.stored);
+
+        let follow = |(tables, others_text): &mut (BTreeMap<_, _>, String)| {
+            let edit = MapEdit::follow(tables, remembered);
+            let have_changed = std::mem::replace(others_text, encode(&others)) != *others_text;
+            (have_changed || !edit.is_empty()).then_some((edit, have_changed.then_some(others)))
         };
-        encoded.get_or_insert_with(encode).clone()
+        let whole = || {
+            let text = if inserts.stored == StoredInserts::default() {
+                encode(&(&*remembered, &*holders, &*new_tables))
+            } else {
+                encode(&(&*remembered, &*holders, &*new_tables, &inserts.stored))
+            };
+            (text, (remembered.clone(), encode(&others)))
+        };
+        encoded.get_or_insert_with(|| journal.update(follow, whole)).clone()
     }
 
     /// See [`Inserts::open`].
@@ -588,5 +615,28 @@ mod tests {
         let used = definitions.replace(r#","added":[3]"#, "").replace(r#","added":[]"#, "");
         assert_eq!(tables.state().parse::<Value>().unwrap(), used.parse::<Value>().unwrap());
         assert!(tables.remembered.values().any(|table| table.former_names.contains("public.drafts")));
+    }
+
+    #[test]
+    fn the_state_of_many_tables_grows_by_the_one_that_changes() {
+        let fixture: Value = include_str!("../../core/fixtures/postgres-2.json").parse().unwrap();
+        let mut tables = super::Tables::new(fixture["definitions"].as_str()).unwrap();
+        let model = tables.remembered.values().next().unwrap().clone();
+        tables.remembered.extend((1..=400).map(|oid| (oid, model.clone())));
+        let first = tables.state();
+
+        tables.observe_key(7, false);
+        let second = tables.state();
+        assert!(second.strip_prefix(&*first).unwrap().len() < first.len() / 300);
+
+        tables.remembered.remove(&8);
+        tables.change_publications();
+        let third = tables.state();
+        assert_eq!(third.lines().count(), 3);
+
+        let mut restored = super::Tables::new(Some(&third)).unwrap();
+        tables.journal = Default::default();
+        tables.encoded = None;
+        assert!(restored.state() == tables.state());
     }
 }

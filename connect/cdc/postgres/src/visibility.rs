@@ -9,7 +9,7 @@ use crate::{
 use serde::{Deserialize, Serialize};
 
 /// An MVCC snapshot, and the server's state just after it was taken.
-#[derive(Clone, Debug, Default, Deserialize, Serialize)]
+#[derive(Clone, Debug, Default, PartialEq, Deserialize, Serialize)]
 pub struct View {
     /// No transaction from this one on has ended.
     pub xmax: u64,

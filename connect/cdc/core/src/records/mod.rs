@@ -166,6 +166,7 @@ impl RecordWriter {
             return Ok(());
         }
 
+        self.records.reserve(count);
         for (index, row) in rows.into_iter().enumerate() {
             let mut source = source.clone();
             source.values[source_block::SNAPSHOT] = text(batch.marker(index == 0, index + 1 == count));

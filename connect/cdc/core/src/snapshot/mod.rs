@@ -10,10 +10,14 @@
 //! So no snapshot row is older or newer than the changes around it. A row that appears behind the cursor arrives whole
 //! through the stream, unless a key change leaves out its TOAST value. Such a row is read by its new key.
 //!
+//! If a chunk ends its table, the small tables behind it are read whole and held too. They are sent after it in their
+//! order, so the tables that are done stay the first ones. One that cannot be sent is read again, as are those behind it.
+//!
 //! A table without a key is read by one query while the stream waits. So is an outbox, whose events have an order, and
 //! it comes before all other tables.
 
 mod outbox;
+pub mod threads;
 mod window;
 
 use crate::{
@@ -22,13 +26,15 @@ use crate::{
 use outbox::SentEvents;
 use serde::{Deserialize, Serialize};
 use std::{
-    collections::{BTreeSet, HashMap, HashSet},
+    collections::{BTreeSet, HashMap, HashSet, VecDeque},
     sync::Arc,
 };
 use window::Window;
 
 /// Moved keys are part of each offset. Past this size the table is read again instead.
 const MOVED_BYTES_MAX: usize = 16 << 10;
+/// The most small tables in a poll. PostgreSQL has a lock for each of them and their indexes at once.
+pub const SMALL_TABLES_MAX: usize = 64;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct KnownTable {
@@ -87,6 +93,10 @@ pub struct Snapshots {
     tables: Arc<[KnownTable]>,
     scan: Scan,
     window: Option<Window>,
+    /// All rows of the tables that follow that of `window`. They count only as long as it is held.
+    small_tables: VecDeque<Window>,
+    /// The number of those that the last query has returned, if there was one.
+    last_small_tables: Option<usize>,
     /// Tables without a key of which no record can have been sent before this session's query.
     untouched: HashSet<TableName>,
     /// Those of them whose query has begun. Changes that it saw are left out, because they would repeat rows.
@@ -296,6 +306,7 @@ impl Snapshots {
         self.scan.done = done;
         if tables != self.tables {
             self.tables = tables;
+            self.small_tables.clear();
         }
         debug_assert!(self.is_consistent());
     }
@@ -303,6 +314,7 @@ impl Snapshots {
     /// Records may have been sent that this session does not know. So every change must follow, even as a repetition.
     pub fn forget_session(&mut self) {
         self.window = None;
+        self.small_tables.clear();
         self.is_query_open = false;
         self.has_streamed = true;
         self.untouched.clear();
@@ -337,7 +349,36 @@ impl Snapshots {
         }
 
         self.window = Some(Window::new(range, chunk));
+        self.small_tables.clear();
         debug_assert!(self.is_consistent());
+    }
+
+    /// Follows [`Snapshots::hold`]. Returns the tables that can be sent with the chunk if they are small.
+    pub fn next_small_tables(&self) -> Vec<TableName> {
+        let is_last =
+            |window: &Window| matches!(window.range, ChunkRange::After(_)) && window.chunk().is_last;
+        if !self.window.as_ref().is_some_and(is_last) || !self.scan.moved.is_empty() {
+            return Vec::new();
+        }
+
+        // The work for tables that do not fit is wasted, so it stays in proportion to those that did.
+        let count = self.last_small_tables.map_or(usize::MAX, |count| 2 * count + 2).min(SMALL_TABLES_MAX);
+        let following = self.tables[self.scan.done + 1..].iter().take(count);
+        following.take_while(|table| table.has_chunks()).map(|table| table.name.clone()).collect()
+    }
+
+    /// Takes all rows of the first of these tables.
+    pub fn hold_small_tables(&mut self, chunks: Vec<Chunk>) {
+        let mut pairs = chunks.iter().zip(&self.tables[self.scan.done + 1..]);
+        assert!(pairs.all(|(chunk, table)| chunk.is_last && chunk.table.name == table.name));
+
+        self.last_small_tables = Some(chunks.len());
+        self.small_tables =
+            chunks.into_iter().map(|chunk| Window::new(ChunkRange::After(None), chunk)).collect();
+    }
+
+    fn find_small_table(&self, name: &TableName) -> Option<usize> {
+        self.small_tables.iter().position(|window| window.chunk().table.name == *name)
     }
 
     /// Takes each change of the stream. Returns false if it must not be sent.
@@ -355,6 +396,14 @@ impl Snapshots {
             if let Some(key_move) = &change.key_move {
                 self.follow(key_move);
             }
+        } else if let Some(place) =
+            self.find_small_table(name).filter(|_| !Bug::SendStaleSmallTable.is_active())
+        {
+            self.small_tables[place].apply(change);
+            // Only the current table can remember a moved row.
+            if change.key_move.is_some() {
+                self.small_tables.truncate(place);
+            }
         }
 
         let is_deferred =
@@ -367,11 +416,14 @@ impl Snapshots {
     pub fn redefine(&mut self, name: &TableName) {
         if self.current().is_some_and(|table| table.name == *name) {
             self.window = None;
+        } else if let Some(place) = self.find_small_table(name) {
+            self.small_tables.truncate(place);
         }
     }
 
-    /// The stream has delivered all that the held chunk saw. Returns the rows to send now.
+    /// The stream has delivered all that the held chunks saw. Returns the next rows to send now, until there are none.
     pub fn release(&mut self) -> Option<SnapshotRows> {
+        let mut small_tables = std::mem::take(&mut self.small_tables);
         let window = self.window.take().filter(|window| !window.is_void)?;
         let follows_changes = window.has_seen_changes();
         let (range, Chunk { table, rows, cursor, is_last, time_us, .. }) = window.close();
@@ -390,6 +442,8 @@ impl Snapshots {
         self.scan.rows += rows.len() as u64;
         if ends_table {
             self.begin_table(self.scan.done + 1);
+            self.window = small_tables.pop_front();
+            self.small_tables = small_tables;
         }
 
         let begins_all = !self.has_sent_rows;
@@ -445,6 +499,10 @@ impl Snapshots {
         };
 
         let has_work = !self.scan.is_at_end || !self.scan.moved.is_empty();
-        has_work && if table.has_chunks() { !self.is_query_open } else { self.scan.moved.is_empty() }
+        let holds_own_rows =
+            self.window.as_ref().is_none_or(|window| window.chunk().table.name == table.name);
+        has_work
+            && holds_own_rows
+            && if table.has_chunks() { !self.is_query_open } else { self.scan.moved.is_empty() }
     }
 }

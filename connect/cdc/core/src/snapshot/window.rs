@@ -18,6 +18,10 @@ impl Window {
         Self { range, chunk, places: None, is_void: false }
     }
 
+    pub fn chunk(&self) -> &Chunk {
+        &self.chunk
+    }
+
     pub fn has_seen_changes(&self) -> bool {
         self.places.is_some()
     }
@@ -104,8 +108,15 @@ mod tests {
         let source = Struct { schema: Schema::of(Kind::Struct(Vec::new())).shared(), values: Vec::new() };
         let insert = Change::new(table.clone(), Operation::Insert { after: rows[0].clone() }, source);
 
-        let chunk =
-            Chunk { table, key: vec![0], rows: rows.clone(), cursor: None, is_last: true, time_us: 0 };
+        let chunk = Chunk {
+            table,
+            key: vec![0],
+            rows: rows.clone(),
+            bytes: 8,
+            cursor: None,
+            is_last: true,
+            time_us: 0,
+        };
         let mut window = Window::new(ChunkRange::After(None), chunk);
         window.apply(&insert);
 

@@ -19,7 +19,7 @@ async fn stored_checkpoints_are_restored() {
         [include_str!("../../fixtures/postgres-1.json"), include_str!("../../fixtures/mariadb-1.json")]
     {
         let fixture: Fixture = serde_json::from_str(text).unwrap();
-        let store = Store(Mutex::new(fixture.notes.into_iter().collect()));
+        let store = Store(Mutex::new(fixture.notes.into_iter().collect()), Mutex::default());
         let partition = Position::from_iter([("server".to_owned(), "db".into())]);
         let mut checkpoints = Checkpoints::new(Notes::new(Arc::new(store)), "source", &partition);
         assert!(checkpoints.has_had_offset().await.unwrap());

@@ -1,6 +1,7 @@
 //! The real task, on a simulated database and offset store.
 
 mod fixtures;
+mod many_tables;
 mod records;
 mod server;
 mod simulation;
@@ -20,7 +21,13 @@ use server::Server;
 use std::{collections::HashMap, sync::Arc};
 
 #[derive(Default)]
-struct Store(Mutex<HashMap<Position, Position>>);
+struct Store(Mutex<HashMap<Position, Position>>, Mutex<Traffic>);
+
+#[derive(Clone, Copy, Default)]
+struct Traffic {
+    writes: usize,
+    bytes: usize,
+}
 
 #[async_trait]
 impl SourceOffsets for Store {
@@ -30,6 +37,10 @@ impl SourceOffsets for Store {
 
     async fn put(&self, partition: Arc<Position>, offset: Position) -> Result<()> {
         assert!(offset.values().all(|value| !value.is_object() && !value.is_array()));
+        let mut traffic = self.1.lock();
+        traffic.writes += 1;
+        traffic.bytes += serde_json::json!([*partition, offset]).to_string().len();
+
         self.0.lock().insert((*partition).clone(), offset);
         Ok(())
     }

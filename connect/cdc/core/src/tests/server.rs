@@ -1,6 +1,10 @@
 //! A database whose commits are in the log before they are visible. A row has a key, a small and a TOAST value.
 
-use crate::{source_block::field, *};
+use crate::{
+    journal::{Journal, MapEdit},
+    source_block::field,
+    *,
+};
 use klamm_connect_api::{Error, Notice, Position, Remarks, Result, async_trait};
 use klamm_connect_core::{Kind, Problem, Settings, Struct, Value};
 use parking_lot::Mutex;
@@ -8,6 +12,8 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 pub const PLACEHOLDER: i64 = -1;
 pub const KEYLESS: &str = "log";
+
+const ROW_BYTES: usize = 24;
 
 pub type Rows = BTreeMap<i64, [i64; 2]>;
 
@@ -39,7 +45,13 @@ pub struct State {
     pub failure: Option<usize>,
     /// Of all tables.
     pub identity: String,
+    /// The last line of the state.
     pub resumed_state: Option<String>,
+    /// Tables beside `a`, `b` and [`KEYLESS`]. They have no key if their name begins like that.
+    pub more_tables: Vec<&'static str>,
+    /// If there are any, they are the state. A table's definition changes with its snapshot and with its first change.
+    pub definitions: BTreeMap<String, String>,
+    pub calls: usize,
 }
 
 impl State {
@@ -51,7 +63,14 @@ impl State {
             .unwrap_or_default()
     }
 
+    fn extend_definition(&mut self, table: &str, word: &str) {
+        if let Some(text) = self.definitions.get_mut(table).filter(|text| !text.contains(word)) {
+            text.push_str(word);
+        }
+    }
+
     fn call(&mut self) -> Result<()> {
+        self.calls += 1;
         let fails = self.failure == Some(0);
         self.failure = self.failure.and_then(|calls| calls.checked_sub(1));
         if fails { Err(Error::Retriable("connection reset".into())) } else { Ok(()) }
@@ -93,7 +112,7 @@ pub fn position_of(offset: &Position) -> usize {
 
 fn definition(table: &str, version: usize) -> Arc<Table> {
     let columns = ["id", &format!("v{version}"), "toast"].map(|name| field(name, Kind::Int64, true)).into();
-    let key = if table == KEYLESS { vec![] } else { vec![0] };
+    let key = if table.starts_with(KEYLESS) { vec![] } else { vec![0] };
     Arc::new(Table {
         name: TableName::new("s", table),
         columns,
@@ -124,10 +143,15 @@ impl Database for Server {
         Vec::new()
     }
 
-    async fn open(&self, config: &Arc<Config>, resume: Option<Resume<'_>>, _: &Remarks) -> Result<Opened> {
+    async fn open(
+        &self,
+        config: &Arc<Config>,
+        resume: Option<Resume<'_>>,
+        remarks: &Remarks,
+    ) -> Result<Opened> {
         let mut state = self.0.lock();
         state.call()?;
-        state.resumed_state = resume.and_then(|resume| resume.state).map(str::to_owned);
+        state.resumed_state = resume.and_then(|resume| resume.state?.lines().last()).map(str::to_owned);
 
         let position = resume.map_or(state.log.len(), |resume| position_of(resume.offset));
         if position < state.purged.max(state.confirmed) {
@@ -144,6 +168,9 @@ impl Database for Server {
             view: 0,
             keyless_view: 0,
             keyless_cursor: None,
+            threads: Threads::new(config, remarks),
+            positions: String::new(),
+            journal: Journal::default(),
         })))
     }
 
@@ -176,6 +203,24 @@ struct Connection {
     view: usize,
     keyless_view: usize,
     keyless_cursor: Option<Cursor>,
+    threads: Threads<()>,
+    /// The state, with a line for each recent position.
+    positions: String,
+    journal: Journal<BTreeMap<String, String>>,
+}
+
+/// The chunk ends after `limit` of the rows.
+fn chunk(table: &str, content: &Content, rows: impl Iterator<Item = i64>, limit: usize) -> Chunk {
+    let keys: Vec<_> = rows.take(limit).collect();
+    Chunk {
+        table: definition(table, content.version),
+        key: vec![0],
+        rows: keys.iter().map(|key| row(*key, content.rows[key])).collect(),
+        bytes: keys.len() * ROW_BYTES,
+        cursor: keys.last().map(i64::to_string),
+        is_last: keys.len() < limit,
+        time_us: 0,
+    }
 }
 
 impl Connection {
@@ -216,6 +261,11 @@ impl Session for Connection {
             events.extend(self.event(entry));
             self.position += 1;
         }
+        for event in &events {
+            if let Event::Change(change) = event {
+                state.extend_definition(&change.table.name.table, "streamed");
+            }
+        }
         state.call().map(|()| events)
     }
 
@@ -224,7 +274,21 @@ impl Session for Connection {
     }
 
     fn state(&mut self) -> Option<Arc<str>> {
-        Some(self.position.to_string().into())
+        let definitions = &self.server.0.lock().definitions;
+        if !definitions.is_empty() {
+            return Some(self.journal.update(
+                |copy| Some(MapEdit::follow(copy, definitions)).filter(|edit| !edit.is_empty()),
+                || (serde_json::to_string(definitions).unwrap(), definitions.clone()),
+            ));
+        }
+
+        let line = self.position.to_string();
+        if self.positions.is_empty() || self.position.is_multiple_of(2) {
+            self.positions = line;
+        } else if self.positions.lines().last() != Some(&line) {
+            self.positions += &format!("\n{line}");
+        }
+        Some(self.positions.as_str().into())
     }
 
     fn confirm(&mut self, offset: &Position) {
@@ -235,11 +299,13 @@ impl Session for Connection {
         self.server.0.lock().call()?;
         let identity = self.server.0.lock().identity.clone();
 
-        let listed = ["a", "b", KEYLESS].map(|table| ListedTable {
+        let more = self.server.0.lock().more_tables.clone();
+
+        let listed = ["a", "b", KEYLESS].into_iter().chain(more).map(|table| ListedTable {
             identity: identity.clone(),
-            ..ListedTable::new(TableName::new("s", table), table != KEYLESS)
+            ..ListedTable::new(TableName::new("s", table), !table.starts_with(KEYLESS))
         });
-        Ok(listed.into_iter().filter(|table| self.config.filter.has_table(&table.name).unwrap()).collect())
+        Ok(listed.filter(|table| self.config.filter.has_table(&table.name).unwrap()).collect())
     }
 
     async fn read_chunk(
@@ -248,16 +314,6 @@ impl Session for Connection {
         range: &ChunkRange,
         limits: Limits,
     ) -> Result<ChunkRead> {
-        let mut state = self.server.0.lock();
-        state.call()?;
-
-        if self.keyless_cursor.is_none() {
-            self.view = state.log.len() - state.invisible;
-            if self.view < self.position || state.is_locked {
-                return Ok(ChunkRead::Later(Notice { problem: "locked".into(), remedy: String::new() }));
-            }
-        }
-
         let after =
             |cursor: &Option<Cursor>| cursor.as_ref().map_or(0, |key| key.parse::<i64>().unwrap() + 1);
         let keys = match range {
@@ -265,19 +321,62 @@ impl Session for Connection {
             ChunkRange::Whole => after(&self.keyless_cursor)..=i64::MAX,
             ChunkRange::At(key) => key.parse().unwrap()..=key.parse().unwrap(),
         };
-        let content = state.content(&name.table, self.view);
-        let found: Vec<_> = content.rows.range(keys).take(limits.rows).collect();
+        let (count, each) =
+            self.threads.divide(limits, Some(ROW_BYTES), matches!(range, ChunkRange::After(Some(_))));
 
-        let cursor = found.last().map(|(key, _)| key.to_string());
-        let is_last = found.len() < limits.rows;
+        let (content, later) = {
+            let mut state = self.server.0.lock();
+            state.call()?;
+
+            if self.keyless_cursor.is_none() {
+                self.view = state.log.len() - state.invisible;
+                if self.view < self.position || state.is_locked {
+                    return Ok(ChunkRead::Later(Notice { problem: "locked".into(), remedy: String::new() }));
+                }
+            }
+            state.extend_definition(&name.table, "read");
+
+            // Further threads see the commits that the first query does not.
+            let content = state.content(&name.table, self.view);
+            if count > 1 {
+                self.view = state.log.len();
+            }
+            (content, state.content(&name.table, self.view))
+        };
+
+        let mut first =
+            chunk(&name.table, &content, content.rows.range(keys.clone()).map(|row| *row.0), each.rows);
+        let parts = self.threads.start(count, each.rows, |_, Slice { offset, limit }| {
+            let mut found = later.rows.range(keys.clone()).map(|row| *row.0).skip(offset).take(limit);
+            let after = found.next().map(|key| key.to_string());
+            let part = after.map(|after| Part { after, chunk: chunk(&name.table, &later, found, each.rows) });
+            async { Ok(((), part)) }
+        });
+        self.threads.extend(&mut first, parts).await;
+
         if *range == ChunkRange::Whole {
             self.keyless_view = self.view;
-            self.keyless_cursor = cursor.clone().filter(|_| !is_last);
+            self.keyless_cursor = first.cursor.clone().filter(|_| !first.is_last);
         }
+        Ok(ChunkRead::Rows(first))
+    }
 
-        let rows = found.into_iter().map(|(key, values)| row(*key, *values)).collect();
-        let table = definition(&name.table, content.version);
-        Ok(ChunkRead::Rows(Chunk { table, key: vec![0], rows, cursor, is_last, time_us: 0 }))
+    async fn read_small_tables(&mut self, names: &[TableName], mut limits: Limits) -> Result<Vec<Chunk>> {
+        let mut state = self.server.0.lock();
+        state.call()?;
+
+        let mut chunks = Vec::new();
+        for name in names {
+            let content = state.content(&name.table, self.view);
+            let chunk = chunk(&name.table, &content, content.rows.keys().copied(), limits.rows);
+            if !chunk.is_last {
+                break;
+            }
+            state.extend_definition(&name.table, "read");
+            limits.spend(&chunk);
+            chunks.push(chunk);
+        }
+        Ok(chunks)
     }
 
     fn has_passed_chunk(&self) -> bool {

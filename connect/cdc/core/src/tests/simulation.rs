@@ -16,6 +16,7 @@ use klamm_connect_core::{Record, Value};
 use std::collections::BTreeMap;
 
 const KEYS: i64 = 24;
+const TABLES: [&str; 4] = ["a", "b", "c", "d"];
 const BUSY_STEPS: usize = 60;
 
 #[derive(Clone, Default)]
@@ -59,7 +60,7 @@ impl Replica {
     }
 }
 
-fn disturb(pipeline: &Pipeline, random: &mut Rng) {
+fn disturb(pipeline: &Pipeline, tables: &[&'static str], random: &mut Rng) {
     let visible = {
         let state = pipeline.server.0.lock();
         state.log.len() - state.invisible
@@ -75,7 +76,7 @@ fn disturb(pipeline: &Pipeline, random: &mut Rng) {
             55..170 => Statement::Update { from, to: random.i64(0..KEYS), keeps_toast: random.u8(0..8) > 0 },
             _ => Statement::Update { from, to: from, keeps_toast: random.u8(0..8) > 0 },
         };
-        pipeline.server.run(if random.bool() { "a" } else { "b" }, statement);
+        pipeline.server.run(tables[random.usize(..tables.len())], statement);
     }
 
     let mut state = pipeline.server.0.lock();
@@ -86,7 +87,15 @@ fn disturb(pipeline: &Pipeline, random: &mut Rng) {
 async fn simulate(seed: u64) -> Result<(), String> {
     let mut random = Rng::with_seed(seed);
     let pipeline = Pipeline::default();
-    for table in ["a", "b"] {
+    pipeline.server.0.lock().more_tables = TABLES[2..].into();
+
+    // The tables take many chunks, or several threads, or are small enough to share a poll.
+    let (tables, reading) = match seed % 3 {
+        0 => (&TABLES[..2], "snapshot.max.threads=1"),
+        1 => (&TABLES[..2], "snapshot.max.threads=3 incremental.snapshot.chunk.size=2"),
+        _ => (&TABLES[..], "incremental.snapshot.chunk.size=60"),
+    };
+    for table in tables {
         pipeline.server.fill(table, (0..KEYS).filter(|_| random.u8(0..3) > 0));
     }
 
@@ -100,15 +109,18 @@ async fn simulate(seed: u64) -> Result<(), String> {
 
     for step in 0..BUSY_STEPS * 3 {
         if step < BUSY_STEPS {
-            disturb(&pipeline, &mut random);
+            disturb(&pipeline, tables, &mut random);
         } else {
             pipeline.server.0.lock().invisible = 0;
         }
 
         let Some(task) = &mut running else {
-            let tables = if step < adds_table_at { "s.b" } else { "s.a,s.b" };
+            let included = tables.iter().skip(usize::from(step < adds_table_at));
+            let included = Vec::from_iter(included.map(|table| format!("s.{table}"))).join(",");
             running = pipeline
-                .start(&format!("skipped.operations=none max.batch.size=3 table.include.list={tables}"))
+                .start(&format!(
+                    "skipped.operations=none max.batch.size=3 table.include.list={included} {reading}"
+                ))
                 .await
                 .ok();
             if running.is_some() && pipeline.server.0.lock().resumed_state != stored_position {
@@ -144,7 +156,7 @@ async fn simulate(seed: u64) -> Result<(), String> {
     }
 
     let state = pipeline.server.0.lock();
-    for table in ["a", "b"] {
+    for &table in tables {
         if copy.tables.remove(table).unwrap_or_default().rows != state.content(table, state.log.len()).rows {
             return Err(format!("the copy of {table} differs"));
         }
@@ -153,7 +165,7 @@ async fn simulate(seed: u64) -> Result<(), String> {
 }
 
 async fn first_violation() -> Option<String> {
-    for seed in 0..std::env::var("KLAMM_SEEDS").map_or(100, |count| count.parse().unwrap()) {
+    for seed in 0..std::env::var("KLAMM_SEEDS").map_or(150, |count| count.parse().unwrap()) {
         if let Err(violation) = simulate(seed).await {
             return Some(format!("seed {seed}: {violation}"));
         }
@@ -173,6 +185,8 @@ async fn each_seeded_bug_is_found() {
         (Bug::TrustPlaceholder, "differs from the stream"),
         (Bug::ForgetMovedRow, "the copy of"),
         (Bug::OverwriteState, "the state does not belong"),
+        (Bug::SendStaleSmallTable, ""),
+        (Bug::JoinAcrossGap, ""),
     ] {
         bugs::ACTIVE.set(Some(bug));
         assert!(first_violation().await.is_some_and(|found| found.contains(violation)), "{bug:?}");

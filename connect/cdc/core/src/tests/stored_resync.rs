@@ -21,7 +21,7 @@ struct Fixture {
 
 async fn restore(text: &str) -> Snapshots {
     let fixture: Fixture = serde_json::from_str(text).unwrap();
-    let store = Store(Mutex::new(fixture.notes.into_iter().collect()));
+    let store = Store(Mutex::new(fixture.notes.into_iter().collect()), Mutex::default());
     let partition = Position::from_iter([("server".to_owned(), "db".into())]);
     let mut checkpoints = Checkpoints::new(Notes::new(Arc::new(store)), "source", &partition);
 
@@ -66,7 +66,15 @@ async fn a_resync_of_f4136dd8_goes_on_at_its_cursor_and_ends_with_its_id() {
             stamp: None,
         };
         let table = Arc::new(table);
-        let last = Chunk { table, key: vec![0], rows: Vec::new(), cursor: None, is_last: true, time_us: 0 };
+        let last = Chunk {
+            table,
+            key: vec![0],
+            rows: Vec::new(),
+            bytes: 0,
+            cursor: None,
+            is_last: true,
+            time_us: 0,
+        };
         snapshots.hold(range, last);
         assert_eq!(snapshots.release().unwrap().ended_resync.as_deref(), Some(id));
         assert_eq!(snapshots.remaining(), 0);

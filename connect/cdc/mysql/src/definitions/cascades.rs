@@ -43,13 +43,25 @@ impl Definitions {
         self.children.get(parent)
     }
 
+    /// Takes the `CREATE TABLE` statement that the server has just shown.
+    pub(super) fn keep_references(&mut self, name: &TableName, sql: &str) {
+        // The review reports an error.
+        if self.follows_cascades()
+            && let Ok(references) = Reference::parse_all(sql, &name.database, &self.server.dialect)
+        {
+            self.references.insert(name.clone(), references);
+        }
+    }
+
     /// Learns the parents of tables.
     pub async fn review_cascades(&mut self, connection: &mut Connection) -> Result<()> {
         let follows = self.follows_cascades();
         let due = self.state.captures.keys().filter(|name| follows && !self.reviewed.contains(name));
-        let names: Vec<_> = due.take(TABLES_PER_REVIEW).cloned().collect();
+        let (mut names, unknown): (Vec<_>, Vec<_>) =
+            due.cloned().partition(|name| self.references.contains_key(name));
+        names.extend(unknown.into_iter().take(TABLES_PER_REVIEW));
 
-        let mut references = HashMap::new();
+        let mut references = std::mem::take(&mut self.references);
         for name in names {
             if !self.server.config.is_outbox(&shared_name(&name))? {
                 self.learn_parents(connection, &name, &mut references).await?;
@@ -115,6 +127,7 @@ impl Definitions {
             return;
         }
         self.reviewed.clear();
+        self.references.clear();
 
         // No review may have seen the dropped key.
         for name in altered.iter().filter(|_| has_word(&["DROP"]) && has_word(&["FOREIGN", "CONSTRAINT"])) {

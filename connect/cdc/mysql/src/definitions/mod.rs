@@ -19,14 +19,16 @@ use crate::{
     server::{Server, shared_name},
     view::Visible,
 };
-use klamm_cdc::{ListedTable, Resume, alterations, coverage::Coverage, settings::DATABASE_LISTS};
-use klamm_cdc_mysql_schema::{Change, ChangeKind, Error, Statement, Table, TableName};
+use klamm_cdc::{
+    ListedTable, Resume, alterations, coverage::Coverage, journal::Journal, settings::DATABASE_LISTS,
+};
+use klamm_cdc_mysql_schema::{Change, ChangeKind, Error, Reference, Statement, Table, TableName};
 use klamm_connect_api::Remarks;
 use klamm_connect_core::evolution::ColumnChange;
 use lookup::Doubt;
 use state::{Capture, State};
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::{BTreeMap, BTreeSet, HashMap},
     sync::Arc,
 };
 
@@ -37,6 +39,8 @@ pub struct Definitions {
     server: Arc<Server>,
     remarks: Remarks,
     state: State,
+    journal: Journal<State>,
+    /// `None` if the state may have changed.
     encoded: Option<Arc<str>>,
     /// The captured tables without a definition.
     doubts: BTreeMap<TableName, Doubt>,
@@ -50,6 +54,8 @@ pub struct Definitions {
     /// The tables whose foreign keys this session knows, and those keys by their parents.
     reviewed: BTreeSet<TableName>,
     children: BTreeMap<TableName, cascades::Children>,
+    /// The foreign keys of the tables that were looked up since the last review, which need not ask for them again.
+    references: HashMap<TableName, Vec<Reference>>,
 }
 
 impl Definitions {
@@ -70,6 +76,7 @@ impl Definitions {
             server: server.clone(),
             remarks: remarks.clone(),
             state,
+            journal: Journal::default(),
             encoded: None,
             doubts: BTreeMap::new(),
             layouts: BTreeMap::new(),
@@ -79,11 +86,12 @@ impl Definitions {
             coverage: Coverage::default(),
             reviewed: BTreeSet::new(),
             children: BTreeMap::new(),
+            references: HashMap::new(),
         })
     }
 
     pub fn encode(&mut self) -> Arc<str> {
-        self.encoded.get_or_insert_with(|| self.state.encode().into()).clone()
+        self.encoded.get_or_insert_with(|| self.state.update(&mut self.journal)).clone()
     }
 
     fn edit(&mut self) -> &mut State {
@@ -196,6 +204,7 @@ impl Definitions {
 
                     let is_new = !self.may_have_records(&name) && self.server.captures(&name)?;
                     self.define(&name, table)?;
+                    self.keep_references(&name, &sql);
                     added.extend(is_new.then_some((name, sql)));
                 }
                 Err(doubt) if self.server.captures(&name)? => {

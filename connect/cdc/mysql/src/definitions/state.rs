@@ -5,9 +5,13 @@ use crate::{
     server::shared_name,
     view::StoredView,
 };
-use klamm_cdc_mysql_schema::{Catalog, Change, ChangeKind, ColumnHistory, Reference, TableName};
+use klamm_cdc::journal::{self, Journal, MapEdit};
+use klamm_cdc_mysql_schema::{Catalog, CatalogEdit, Change, ChangeKind, ColumnHistory, Reference, TableName};
 use serde::{Deserialize, Serialize};
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Capture {
@@ -36,7 +40,7 @@ pub struct Capture {
     pub read: Option<StoredView>,
 }
 
-#[derive(Default)]
+#[derive(Clone, Default, PartialEq)]
 pub struct State {
     pub catalog: Catalog,
     /// The tables whose topics may have records.
@@ -70,7 +74,61 @@ struct Stored {
     has_inputs: bool,
 }
 
+/// A further line of the state.
+#[derive(Serialize, Deserialize)]
+struct Edit {
+    catalog: CatalogEdit,
+    captures: MapEdit<TableName, Capture>,
+    aliases: MapEdit<TableName, BTreeSet<String>>,
+    helpers: MapEdit<TableName, ColumnHistory>,
+    /// Set if one of these has changed.
+    others: Option<Others>,
+}
+
+/// `vacated`, `is_inherited`, `selection` and `has_inputs`.
+type Others = (BTreeSet<TableName>, bool, String, bool);
+
 impl State {
+    /// Returns the text to store.
+    pub fn update(&self, journal: &mut Journal<Self>) -> Arc<str> {
+        journal.update(|copy| copy.follow(self), || (self.encode(), self.clone()))
+    }
+
+    fn follow(&mut self, current: &Self) -> Option<Edit> {
+        let Self { catalog, captures, vacated, is_inherited, selection, aliases, helpers, has_inputs } =
+            current;
+        let others = (vacated.clone(), *is_inherited, selection.clone(), *has_inputs);
+
+        let edit = Edit {
+            catalog: CatalogEdit::follow(&mut self.catalog, catalog),
+            captures: MapEdit::follow(&mut self.captures, captures),
+            aliases: MapEdit::follow(&mut self.aliases, aliases),
+            helpers: MapEdit::follow(&mut self.helpers, helpers),
+            others: (self.replace_others(others.clone()) != others).then_some(others),
+        };
+        let has_same_maps = edit.captures.is_empty() && edit.aliases.is_empty() && edit.helpers.is_empty();
+        (!has_same_maps || !edit.catalog.is_empty() || edit.others.is_some()).then_some(edit)
+    }
+
+    fn apply(&mut self, Edit { catalog, captures, aliases, helpers, others }: Edit) {
+        catalog.apply(&mut self.catalog);
+        captures.apply(&mut self.captures);
+        aliases.apply(&mut self.aliases);
+        helpers.apply(&mut self.helpers);
+        if let Some(others) = others {
+            self.replace_others(others);
+        }
+    }
+
+    fn replace_others(&mut self, (vacated, is_inherited, selection, has_inputs): Others) -> Others {
+        (
+            std::mem::replace(&mut self.vacated, vacated),
+            std::mem::replace(&mut self.is_inherited, is_inherited),
+            std::mem::replace(&mut self.selection, selection),
+            std::mem::replace(&mut self.has_inputs, has_inputs),
+        )
+    }
+
     pub fn follow_name(&mut self, change: &Change, is_captured: bool) {
         match &change.kind {
             ChangeKind::Renamed { from } if is_captured || self.aliases.contains_key(from) => {
@@ -100,12 +158,13 @@ impl State {
     }
 
     pub fn decode(text: &str) -> Result<Self> {
+        let (stored, edits) = journal::read(text).map_err(|error| {
+            Failure::damaged(format!("the stored table definitions are damaged: {error}"))
+        })?;
         let Stored { catalog, captures, vacated, is_inherited, selection, aliases, helpers, has_inputs } =
-            serde_json::from_str(text).map_err(|error| {
-                Failure::damaged(format!("the stored table definitions are damaged: {error}"))
-            })?;
+            stored;
 
-        Ok(Self {
+        let mut state = Self {
             catalog: Catalog::decode(&catalog)?,
             captures: captures.into_iter().collect(),
             vacated,
@@ -114,7 +173,9 @@ impl State {
             has_inputs,
             helpers: helpers.into_iter().collect(),
             aliases: aliases.into_iter().collect(),
-        })
+        };
+        edits.into_iter().for_each(|edit| state.apply(edit));
+        Ok(state)
     }
 }
 
@@ -145,5 +206,42 @@ mod tests {
         let items = super::TableName { database: "test".into(), table: "items".into() };
         let columns = &state.catalog.table(&items).unwrap().columns;
         assert_eq!(Vec::from_iter(columns.iter().map(|column| column.name.as_str())), ["id", "note", "cost"]);
+    }
+
+    #[test]
+    fn the_state_of_many_tables_grows_by_the_one_that_changes() {
+        use super::{Journal, State, TableName};
+
+        let fixture: Value = include_str!("../../../core/fixtures/mariadb-2.json").parse().unwrap();
+        let mut state = State::decode(fixture["definitions"].as_str().unwrap()).unwrap();
+        let name = |number: usize| TableName::new("many", format!("t{number}"));
+
+        let (model, capture) = state.captures.clone().pop_first().unwrap();
+        let table = (**state.catalog.table(&model).unwrap()).clone();
+        for number in 0..400 {
+            state.catalog.insert(name(number), table.clone());
+            state.captures.insert(name(number), capture.clone());
+        }
+
+        let mut journal = Journal::default();
+        let mut last = state.update(&mut journal);
+        let edits: [&dyn Fn(&mut State); _] = [
+            &|state| state.captures.get_mut(&name(1)).unwrap().foreign_keys += 1,
+            &|state| state.catalog.insert_unknown(name(2)),
+            &|state| drop(state.catalog.remove(&name(3))),
+            &|state| state.catalog.insert(TableName::new("other", "t"), table.clone()),
+            &|state| state.catalog.set_database_charset("many", "latin1"),
+            &|state| _ = state.vacated.insert(name(3)),
+            &|state| drop(state.aliases.insert(name(4), ["a".to_owned()].into())),
+            &|state| drop(state.helpers.insert(name(5), capture.columns.clone())),
+        ];
+
+        for edit in edits {
+            edit(&mut state);
+            let text = state.update(&mut journal);
+            assert!(text.strip_prefix(&*last).unwrap().len() < last.len() / 200);
+            assert!(State::decode(&text).unwrap() == state);
+            last = text;
+        }
     }
 }

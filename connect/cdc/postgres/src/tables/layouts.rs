@@ -11,7 +11,7 @@ use crate::{
 use klamm_cdc::{alterations, coverage};
 use klamm_connect_api::{Error, Result};
 use klamm_connect_core::evolution::Stamp;
-use std::{collections::HashMap, time::Duration};
+use std::{collections::HashMap, sync::Arc, time::Duration};
 
 impl Tables {
     /// Takes a relation of the stream, and returns true if it is a captured table that is new or has changed.
@@ -27,7 +27,7 @@ impl Tables {
         }
 
         self.wait_for_catalog(context).await?;
-        let definition = catalog::describe(context, oid, &relation.columns).await?;
+        let definition = catalog::describe(context, &[oid], &relation.columns).await?.remove(0);
         let stamp = self.stamp(context, &relation, &definition).await?;
         let mut layout = self.build(context, relation, &definition, stamp)?;
         if layout.table.key.is_empty() {
@@ -81,13 +81,26 @@ impl Tables {
         context: &mut Context,
         table: &TableSummary,
     ) -> Result<(Layout, Definition)> {
-        let name = table.table_name();
-        let definition = catalog::describe(context, table.oid, &[]).await?;
-        let relation = definition.relation(table.oid, &name)?;
+        self.describe_all(context, &[table]).await?.remove(0)
+    }
 
-        self.observe_columns(context, &HashMap::from([(table.oid, name)])).await?;
-        let stamp = self.remembered.get(&table.oid).and_then(|known| known.columns.stamp());
-        Ok((self.build(context, relation, &definition, stamp)?, definition))
+    /// The same with two queries for all. An inner error comes again when that table is described again.
+    pub async fn describe_all(
+        &mut self,
+        context: &mut Context,
+        tables: &[&TableSummary],
+    ) -> Result<Vec<Result<(Layout, Definition)>>> {
+        let oids = Vec::from_iter(tables.iter().map(|table| table.oid));
+        let definitions = catalog::describe(context, &oids, &[]).await?;
+        let names: HashMap<_, _> = tables.iter().map(|table| (table.oid, table.table_name())).collect();
+        self.observe_columns(context, &names).await?;
+
+        let described = oids.iter().zip(definitions).map(|(oid, definition)| {
+            let relation = definition.relation(*oid, &names[oid])?;
+            let stamp = self.remembered.get(oid).and_then(|known| known.columns.stamp());
+            Ok((self.build(context, relation, &definition, stamp)?, definition))
+        });
+        Ok(described.collect())
     }
 
     /// The transaction that the stream is sending can have created or altered the table.
@@ -177,15 +190,24 @@ impl Tables {
 
     /// Returns the layout for a chunk. The task compares its table with the stream's, so the two share one if they
     /// can. The catalog also changes without a word in the stream, as when an enum gets a value.
-    pub fn share<'a>(&'a mut self, fresh: &'a mut Layout) -> &'a mut Layout {
+    pub fn share(&mut self, fresh: Layout) -> Layout {
         match self.layouts.get_mut(&fresh.relation.oid) {
             Some(Some(streamed)) if streamed.relation == fresh.relation => {
                 if streamed.declared != fresh.declared {
-                    streamed.clone_from(fresh);
+                    *streamed = fresh;
                 }
-                streamed
+                streamed.clone()
             }
             _ => fresh,
+        }
+    }
+
+    /// Takes that layout back after the chunk, whose rows can have made fields optional.
+    pub fn keep_relaxed(&mut self, shared: &Layout) {
+        if let Some(Some(streamed)) = self.layouts.get_mut(&shared.relation.oid)
+            && Arc::ptr_eq(&streamed.declared, &shared.declared)
+        {
+            streamed.table = shared.table.clone();
         }
     }
 }
