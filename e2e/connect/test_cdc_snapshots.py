@@ -17,7 +17,7 @@ pytestmark = [pytest.mark.long, pytest.mark.parametrize("kind", KINDS)]
 ROWS = 600
 UNAVAILABLE = "__debezium_unavailable_value"
 # The round trips of a start with a snapshot of 100 small tables, when this was last tuned.
-TRIPS = {"postgres": 1, "mysql": 1, "mariadb": 1}
+TRIPS = {"postgres": 78, "mysql": 369, "mariadb": 379}
 
 
 def wait_for_snapshots(capture):

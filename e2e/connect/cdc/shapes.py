@@ -26,7 +26,7 @@ SMALL_ROWS = 20
 # A row has about 1 KB as JSON.
 COLUMNS = {
     "id bigint primary key": "n",
-    "token char(32)": "md5(concat(n))",
+    "token char(32)": "lpad(concat(n * 7919), 32, 'f0')",
     "customer varchar(200)": "concat('Zoë Müller ', mod(n * 79, 100003))",
     "email varchar(200)": "concat('customer', n, '@example.com')",
     "country char(2)": "'DE'",
@@ -68,10 +68,11 @@ def tree_cpu(pid):
 def create_tables(database, stem, count, rows):
     """Their names are the stem, `_` and a number."""
     select = f"select {', '.join(COLUMNS.values())} from {numbers(database, 1, rows)}"
+    options = "" if database.kind == "postgres" else " charset utf8mb4"
     with closing(database.connect()) as connection:
         cursor = connection.cursor()
         for table in (f"{stem}_{number}" for number in range(count)):
-            cursor.execute(f"create table {table} ({', '.join(COLUMNS)})")
+            cursor.execute(f"create table {table} ({', '.join(COLUMNS)}){options}")
             cursor.execute(f"insert into {table} {select}")
         if database.kind == "postgres":
             cursor.execute("vacuum analyze")
