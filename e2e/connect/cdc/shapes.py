@@ -14,7 +14,7 @@ from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 
-from cdc.connectors import KLAMM_UP, connector, file_history, java_worker, qualified, wait_while_running
+from cdc.connectors import KLAMM_UP, connector, file_history, java_worker, wait_while_running
 from cdc.databases import numbers
 from cdc.relay import Relay
 from cdc.topics import Topics
@@ -83,36 +83,59 @@ def drop_tables(database, stem, count):
     database.query(f"drop table {', '.join(f'{stem}_{number}' for number in range(count))}")
 
 
-def take_snapshot(worker, cluster, database, stem, rows, settings=None, delay=0):
-    """`rows` is the sum over all tables."""
+def new_source(database, stem, folder):
+    """Its name is also the prefix of its topics."""
     reader = next(READERS)
-    prefix = f"db{reader}"
-    source = connector(database, [f"{stem}_[0-9]+"], reader) | file_history(database, worker.folder / prefix)
-    source |= {"name": prefix, "topic.prefix": prefix} | (settings or {})
+    name = f"db{reader}"
+    source = connector(database, [f"{stem}_[0-9]+"], reader) | file_history(database, folder / name)
     if database.kind == "postgres":
         source["publication.autocreate.mode"] = "filtered"
+    return source | {"name": name, "topic.prefix": name}
+
+
+def wait_for_rows(worker, topics, name, rows):
+    def has_all_rows():
+        return sum(size for topic, size in topics.sizes().items() if topic.startswith(f"{name}.")) >= rows
+
+    wait_while_running(worker, "all rows arrive", has_all_rows, 900, name)
+
+
+def remove_source(worker, topics, name):
+    assert worker.call("DELETE", f"/connectors/{name}")[0] == 204
+    for deletion in topics.admin.delete_topics(list(topics.sizes())).values():
+        deletion.result()
+
+
+def start_worker(create_worker, folder, cluster, database):
+    """Returns it after a snapshot of the table `warm_0`. A Java worker gets the plug-in of the source that it has."""
+    folder /= f"worker{next(READERS)}"
+    source = new_source(database, "warm", folder)
+    worker = create_worker(folder, cluster, [source], KLAMM_UP).start()
 
     topics = Topics(cluster)
-    first = f"{prefix}.{qualified(database, stem)}_"
+    wait_for_rows(worker, topics, source["name"], SMALL_ROWS)
+    remove_source(worker, topics, source["name"])
+    return worker
 
-    def has_all_rows():
-        return sum(size for topic, size in topics.sizes().items() if topic.startswith(first)) >= rows
+
+def take_snapshot(worker, cluster, database, stem, rows, settings=None, delay=0):
+    """`rows` is the sum over all tables."""
+    source = new_source(database, stem, worker.folder) | (settings or {})
+    name = source["name"]
+    topics = Topics(cluster)
 
     def cpu():
         return tree_cpu(worker.child.pid) + tree_cpu(database.child.pid)
 
     with Relay(database, delay) as relay:
-        config = {name: str(value) for name, value in (source | relay.settings).items()}
+        config = {key: str(value) for key, value in (source | relay.settings).items()}
         before, began = cpu(), time.monotonic()
-        status, answer = worker.call("POST", "/connectors", {"name": prefix, "config": config})
+        status, answer = worker.call("POST", "/connectors", {"name": name, "config": config})
         assert status == 201, answer
 
-        wait_while_running(worker, "all rows arrive", has_all_rows, 900, prefix)
+        wait_for_rows(worker, topics, name, rows)
         cost = Cost(cpu() - before, time.monotonic() - began, relay.trips)
-        assert worker.call("DELETE", f"/connectors/{prefix}")[0] == 204
-
-    for topic in topics.sizes():
-        topics.admin.delete_topics([topic])[topic].result()
+        remove_source(worker, topics, name)
     return cost
 
 
@@ -138,8 +161,7 @@ def dump_table(database, table):
 
 def measure_many_tables(folder, cluster, database, tables, has_peer):
     def snapshot(create_worker, count, delay=0):
-        worker = create_worker(folder / f"worker{next(READERS)}", cluster, [], KLAMM_UP).start()
-        take_snapshot(worker, cluster, database, "warm", SMALL_ROWS)
+        worker = start_worker(create_worker, folder, cluster, database)
         if create_worker is not Worker:
             take_snapshot(worker, cluster, database, "many", count * SMALL_ROWS)
 
@@ -182,8 +204,7 @@ def measure_one_table(folder, cluster, database, rows, threads):
         print(f"| {count:,} rows, {'COPY' if database.kind == 'postgres' else 'SELECT'} | {floor.cells()} | | | |")
 
         for delay, lanes in itertools.product((0, DELAY), sorted({1, threads})):
-            worker = Worker(folder / f"worker{next(READERS)}", cluster, [], KLAMM_UP).start()
-            take_snapshot(worker, cluster, database, "warm", SMALL_ROWS)
+            worker = start_worker(Worker, folder, cluster, database)
             own = take_snapshot(worker, cluster, database, "one", count, {"snapshot.max.threads": lanes}, delay)
             peak = worker.resident_mib("VmHWM")
             worker.kill()
