@@ -140,15 +140,14 @@ def take_snapshot(worker, cluster, database, stem, rows, settings=None, delay=0)
 
 
 def dump_table(database, table):
-    """The server's own client reads all rows as text."""
+    """psql or MariaDB's client reads all rows as text."""
     if database.kind == "postgres":
         command = [install.conda("postgresql") / "bin/psql", "-qX", "-h", "127.0.0.1", "-p", str(database.port)]
         command += ["-U", database.user, "test", "-c", f"copy {table} to stdout"]
     else:
-        command = ["mariadb" if database.kind == "mariadb" else install.conda("mysql") / "bin/mysql", "--no-defaults"]
+        command = ["mariadb", "--no-defaults", "--skip-ssl"]
         command += ["-h127.0.0.1", f"-P{database.port}", f"-u{database.user}", "--quick", "--raw"]
         command += ["--default-character-set=utf8mb4", "test", "-e", f"select * from {table}"]
-        command += ["--skip-ssl"] if database.kind == "mariadb" else ["--ssl-mode=DISABLED", "--get-server-public-key"]
 
     def cpu():
         return sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2]) + tree_cpu(database.child.pid)
