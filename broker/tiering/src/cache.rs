@@ -1,7 +1,7 @@
 //! The memory for what was read from a bucket. A load runs in a task of its own, so a fetch that gives up at its
 //! deadline finds the result at its next attempt.
 
-use super::{error::Result, reader::Cursors};
+use super::{budget::Budget, error::Result, reader::Cursors};
 use futures::{FutureExt, future::Shared};
 use klamm_types::Mono;
 use klamm_world::{BoxFuture, World};
@@ -91,28 +91,30 @@ impl State {
     }
 }
 
-/// A third of the memory is for loads under way.
+/// A third of the memory is for loads under way. Loads ahead may borrow more from the budget.
 pub(super) struct Cache {
     world: World,
     loaded_bytes_max: usize,
     loading_kib_max: u32,
     loading_kib: Arc<Semaphore>,
+    budget: Arc<Budget>,
     state: Mutex<State>,
     pub cursors: Mutex<Cursors>,
 }
 
 impl Cache {
-    pub fn new(world: World, bytes_max: usize) -> Arc<Self> {
+    pub fn new(world: World, bytes_max: usize, budget: Arc<Budget>) -> Arc<Self> {
         let loading_kib_max = ((bytes_max / 3) >> 10).clamp(1, 1 << 20) as u32;
         let loading_kib = Arc::new(Semaphore::new(loading_kib_max as usize));
         let loaded_bytes_max = bytes_max - bytes_max / 3;
         // the rest is for indexes, and for windows that were granted before more readers came
-        let cursors = Mutex::new(Cursors::new(loaded_bytes_max / 2));
+        let cursors = Mutex::new(Cursors::new(loaded_bytes_max / 4 * 3));
         Arc::new(Self {
             world,
             loaded_bytes_max,
             loading_kib_max,
             loading_kib,
+            budget,
             state: Mutex::default(),
             cursors,
         })
@@ -143,8 +145,10 @@ impl Cache {
         bytes: usize,
         load: BoxFuture<'static, Result<(T, usize)>>,
     ) {
+        let kib = self.kib(bytes);
+        let own_room = || Arc::clone(&self.loading_kib).try_acquire_many_owned(kib).ok();
         if self.find(&key).is_none()
-            && let Ok(room) = Arc::clone(&self.loading_kib).try_acquire_many_owned(self.kib(bytes))
+            && let Some(room) = own_room().or_else(|| self.budget.lend(kib))
         {
             drop(self.start(key, room, load));
         }
@@ -243,7 +247,9 @@ mod tests {
 
     #[tokio::test]
     async fn the_least_recently_used_values_leave_a_full_cache() {
-        let (cache, loads) = (Cache::new(klamm_world::real::world(), 300 << 10), Arc::new(AtomicU64::new(0)));
+        let world = klamm_world::real::world();
+        let cache = Cache::new(world.clone(), 300 << 10, Budget::new(world, 1 << 20, 0));
+        let loads = Arc::new(AtomicU64::new(0));
         for (position, expected_loads) in [(1, 1), (2, 2), (3, 3), (1, 3), (4, 4), (1, 4), (3, 4), (2, 5)] {
             let counter = Arc::clone(&loads);
             let load = Box::pin(async move {

@@ -3,9 +3,9 @@
 
 use super::{
     ask,
+    budget::{NO_DEADLINE, Purpose},
+    download::Download,
     error::{BucketError, Result},
-    reader::Reader,
-    reads::READ_AHEAD_BLOCKS,
     run_all,
     source::explain,
     status::Task,
@@ -16,10 +16,11 @@ use klamm_metadata::{Image, Resource, Topic, decide::RestoredPartition};
 use klamm_partition::ShortLog;
 use klamm_records::Batches;
 use klamm_types::{Offset, PartitionIndex, TopicIdPartition};
-use std::{collections::BTreeSet, sync::Arc};
+use std::{collections::BTreeMap, sync::Arc};
 
 pub(super) async fn run(broker: Arc<dyn Host>) {
-    let (broker, mut waiting) = (&*broker, BTreeSet::new());
+    let broker = &*broker;
+    let mut waiting = BTreeMap::new(); // with true after a failure
     let requests = &broker.shards().outbox().restores;
     loop {
         if waiting.is_empty() {
@@ -27,10 +28,10 @@ pub(super) async fn run(broker: Arc<dyn Host>) {
         }
         for id in requests.take() {
             broker.bucket().copying.note_local_end(&broker.image(), id, Offset(0));
-            waiting.insert(id);
+            waiting.entry(id).or_insert(false);
         }
-        let fills = std::mem::take(&mut waiting).into_iter().map(|id| async move {
-            let filled = fill(broker, id).await;
+        let fills = std::mem::take(&mut waiting).into_iter().map(|(id, is_retry)| async move {
+            let filled = fill(broker, id, is_retry).await;
             if filled.is_ok() {
                 broker.bucket().copying.note_local_end(&broker.image(), id, Offset(i64::MAX));
             }
@@ -39,7 +40,7 @@ pub(super) async fn run(broker: Arc<dyn Host>) {
         let mut result = Ok(());
         for (id, filled) in run_all(fills).await {
             if let Err(error) = filled {
-                waiting.insert(id);
+                waiting.insert(id, true);
                 result = Err(explain(&broker.image(), id, error));
             }
         }
@@ -49,7 +50,7 @@ pub(super) async fn run(broker: Arc<dyn Host>) {
     }
 }
 
-async fn fill(broker: &dyn Host, id: TopicIdPartition) -> Result<()> {
+async fn fill(broker: &dyn Host, id: TopicIdPartition, is_retry: bool) -> Result<()> {
     let short_log = || ask(broker, id, move |shard| shard.short_log(id));
     let Some(short) = short_log().await? else { return Ok(()) };
     // the log threads get a topic before the image has it
@@ -58,7 +59,7 @@ async fn fill(broker: &dyn Host, id: TopicIdPartition) -> Result<()> {
         return Err(BucketError::Outdated);
     }
     if short.end.next < Ends(&broker.image()).by_id(id) {
-        copy(broker, id, short).await?;
+        copy(broker, id, short, is_retry).await?;
     }
 
     ask(broker, id, move |shard| shard.lead_restored_log(id, short.epoch)).await?;
@@ -67,7 +68,7 @@ async fn fill(broker: &dyn Host, id: TopicIdPartition) -> Result<()> {
 
 /// Without a point it copies all that the source has now, which may be more than at the start of the restore. A source
 /// that goes on may have compacted records away because of later ones.
-async fn copy(broker: &dyn Host, id: TopicIdPartition, mut short: ShortLog) -> Result<()> {
+async fn copy(broker: &dyn Host, id: TopicIdPartition, mut short: ShortLog, is_retry: bool) -> Result<()> {
     let short_log = || ask(broker, id, move |shard| shard.short_log(id));
     let image = broker.image();
     let source = broker.bucket().source_reader(&image, id)?;
@@ -80,13 +81,15 @@ async fn copy(broker: &dyn Host, id: TopicIdPartition, mut short: ShortLog) -> R
         });
     }
     let (epoch, start, mut next) = (short.epoch, head.covered().start, short.end.next);
+    let account = broker.bucket().budget.account(Purpose::Download, is_retry);
+    let mut download = Download::new(source, Arc::clone(&head), account, NO_DEADLINE);
     while next < head.end {
         broker.bucket().copying.note_local_end(&image, id, next);
         origin.check_is_kept().await?;
         if next < start {
             ask(broker, id, move |shard| shard.restart_short_log(id, &short, start)).await?;
         } else {
-            next = copy_block(broker, &source, id, short, next..head.end).await?;
+            next = copy_block(broker, &mut download, id, short, next..head.end).await?;
         }
         short = short_log().await?.filter(|now| now.epoch == epoch).ok_or(BucketError::Outdated)?;
         next = next.max(short.end.next);
@@ -97,16 +100,15 @@ async fn copy(broker: &dyn Host, id: TopicIdPartition, mut short: ShortLog) -> R
 /// Returns the offset before which nothing is left to copy, if that is after the end of the log.
 async fn copy_block(
     broker: &dyn Host,
-    source: &Reader,
+    download: &mut Download,
     id: TopicIdPartition,
     short: ShortLog,
     offsets: std::ops::Range<Offset>,
 ) -> Result<Offset> {
     let began = broker.now();
-    let selection = source.read(offsets.clone(), usize::MAX).await?;
+    let selection = download.read_following(offsets.clone()).await?;
     broker.bucket().copying.rate.lock().add(began, broker.now(), selection.records.len() as u64);
 
-    source.read_ahead(selection.next..offsets.end, READ_AHEAD_BLOCKS / 4);
     let image = broker.image();
     let topic = image.topic_by_id(id.topic).ok_or(BucketError::Outdated)?;
     let batches = Batches::new(selection.records).map_while(std::result::Result::ok);

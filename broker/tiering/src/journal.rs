@@ -1,6 +1,12 @@
 //! Uploads the new records of all led partitions together.
 
-use super::{error::Result, local_log, store::Store};
+use super::{
+    budget::{NO_DEADLINE, Purpose},
+    error::Result,
+    local_log,
+    pipeline::Pipeline,
+    store::Store,
+};
 use crate::Host;
 use crate::mutants;
 use klamm_archive::{
@@ -11,7 +17,7 @@ use klamm_metadata::decide::History;
 use klamm_storage::Limit;
 use klamm_types::{Offset, TopicIdPartition};
 use klamm_world::When;
-use std::ops::Range;
+use std::{ops::Range, slice::Iter};
 
 pub(super) struct Backlog {
     pub log: LogView,
@@ -34,41 +40,63 @@ pub(super) struct Round {
     pub result: Result<()>,
 }
 
-pub(super) async fn write(broker: &dyn Host, store: &Store, backlogs: Vec<Backlog>) -> Round {
-    let limits = &broker.bucket().limits;
+pub(super) async fn write(broker: &dyn Host, store: &Store, backlogs: Vec<Backlog>, is_retry: bool) -> Round {
+    let bucket = broker.bucket();
     let mut round = Round { stored: Vec::new(), logs: Vec::new(), declined: Vec::new(), result: Ok(()) };
-    let mut backlogs = backlogs.into_iter();
-    while backlogs.len() > 0 {
-        let period = match History::checked(&broker.image()) {
-            Ok(history) => names::period_of(history.number),
-            Err(error) => return Round { result: Err(error.into()), ..round },
-        };
-        let name = Dated { period, unique: broker.world().random_u64() };
-        let mut object = JournalBuilder::new(broker.id(), name, limits.block_bytes());
-        while object.bytes() < limits.journal_bytes()
-            && let Some(backlog) = backlogs.next()
-        {
-            // one log that cannot be read must not keep the others from the backup
-            match add(broker, &mut object, &backlog, &mut round).await {
-                Err(error) if !error.is_usual() => round.result = Err(error),
-                _ => {}
-            }
-        }
+    let mut backlogs = backlogs.iter();
+    let mut puts = Pipeline::new(bucket.budget.account(Purpose::Journal, is_retry), NO_DEADLINE);
 
+    // the last partition of an object can add a stable and an unstable piece
+    let bytes_max = bucket.limits.journal_bytes() + 2 * bucket.limits.piece_bytes();
+    while backlogs.len() > 0 {
+        let Some(mut room) = puts.room(bytes_max).await else { break };
+        let Some((period, object)) = puts.prepare(fill(broker, &mut backlogs, &mut round)).await else {
+            break;
+        };
         let (key, parts, index) = object.finish();
         if index.pieces.is_empty() {
             break;
         }
+
         let bytes = parts.iter().map(|part| part.len() as u64).sum();
         let journal = JournalRef { period, key: key.as_str().into(), bytes };
-        match store.put(&key, parts, When::Always).await {
-            Err(error) if !mutants::CountFailedJournal.active() => {
-                return Round { result: Err(error), ..round };
+        room.shrink_to(bytes as usize);
+        puts.push(async move {
+            match room.time(store.put(&key, parts, When::Always)).await {
+                Err(error) if !mutants::CountFailedJournal.active() => Err(error),
+                _ => Ok((index.pieces, journal)),
             }
-            _ => round.stored.extend(index.pieces.into_iter().map(|piece| (piece, journal.clone()))),
+        });
+    }
+
+    let (objects, result) = puts.finish().await;
+    for (pieces, journal) in objects {
+        round.stored.extend(pieces.into_iter().map(|piece| (piece, journal.clone())));
+    }
+    Round { result: result.and(round.result), ..round }
+}
+
+/// Reads the next backlogs into one object. Also returns its period.
+async fn fill(
+    broker: &dyn Host,
+    backlogs: &mut Iter<'_, Backlog>,
+    round: &mut Round,
+) -> Result<(u32, JournalBuilder)> {
+    let limits = &broker.bucket().limits;
+    let period = names::period_of(History::checked(&broker.image())?.number);
+    let name = Dated { period, unique: broker.world().random_u64() };
+
+    let mut object = JournalBuilder::new(broker.id(), name, limits.block_bytes());
+    while object.bytes() < limits.journal_bytes()
+        && let Some(backlog) = backlogs.next()
+    {
+        // one log that cannot be read must not keep the others from the backup
+        match add(broker, &mut object, backlog, round).await {
+            Err(error) if !error.is_usual() => round.result = Err(error),
+            _ => {}
         }
     }
-    round
+    Ok((period, object))
 }
 
 async fn add(

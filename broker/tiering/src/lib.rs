@@ -5,6 +5,7 @@
 //! - `replicas` deletes local segments that the bucket has, and starts followers after them.
 //! - `scrub` finds lost objects, `lost_logs` copies lost logs from the bucket, and `repairs` reports both.
 //! - `reads` serves consumers through `reader` and `cache`.
+//! - `pipeline` and `download` move many objects at a time, within the `budget`.
 //! - `points` takes restore points, and `ownership` stops all writes if the bucket belongs to a copy of the cluster.
 //! - The active controller runs `chain`, `metadata`, `janitor` and `restore`.
 //! - `choice`, `history`, `heads`, `oldest_point`, `source` and `inspect` only read.
@@ -13,11 +14,13 @@
 //! users have that logger in `KLAMM_LOG`, in changes of levels at run time, and in queries of exported logs.
 
 mod archiver;
+mod budget;
 mod cache;
 mod chain;
 mod choice;
 mod claim;
 mod copies;
+mod download;
 mod error;
 mod fill;
 mod heads;
@@ -34,6 +37,7 @@ mod metrics;
 pub mod mutants;
 mod oldest_point;
 mod ownership;
+mod pipeline;
 mod points;
 mod presence;
 mod reader;
@@ -59,6 +63,7 @@ pub use restore::{SavedLogs, TopicRequest, TopicRestore, import, report_group_re
 pub use status::{BucketReport, report};
 pub use store::{OpenStore, OpenUrl, Stores};
 
+use budget::Budget;
 use cache::Cache;
 use error::Result;
 use futures::{StreamExt, stream};
@@ -95,6 +100,7 @@ pub struct Bucket {
     last_search: restore::LastSearch,
     requests: Requests,
     pub commits: CommitGate,
+    budget: Arc<Budget>,
     cache: Arc<Cache>,
     status: Status,
     late_followers: LateFollowers,
@@ -107,7 +113,14 @@ pub struct Bucket {
 }
 
 impl Bucket {
-    pub fn new(world: &World, settings: &Settings, stores: Stores, requests: &BucketRequests) -> Self {
+    /// `memory_bytes` is what the broker can spare for objects under way.
+    pub fn new(
+        world: &World,
+        settings: &Settings,
+        stores: Stores,
+        requests: &BucketRequests,
+        memory_bytes: usize,
+    ) -> Self {
         let store = |open| {
             let store = Store::new(world.clone(), open, requests.clone());
             stores.parents.iter().for_each(|open| store.open_parents_with(open));
@@ -115,10 +128,12 @@ impl Bucket {
         };
         let cache_bytes =
             usize::try_from(settings.read(keys::KLAMM_BUCKET_CACHE_BYTES)).unwrap_or(usize::MAX);
+        let object_bytes = settings.read(keys::KLAMM_BUCKET_OBJECT_BYTES) as usize;
+        let budget = Budget::new(world.clone(), object_bytes, memory_bytes);
         Self {
             limits: Limits {
                 has_backup: stores.own.is_some() && settings.read(keys::KLAMM_BACKUP_ENABLE),
-                object_bytes: settings.read(keys::KLAMM_BUCKET_OBJECT_BYTES) as usize,
+                object_bytes,
                 interval: settings.read(keys::KLAMM_BUCKET_ARCHIVE_INTERVAL_MS),
             },
             tick: settings.read(keys::KLAMM_BACKUP_INTERVAL_MS),
@@ -131,7 +146,8 @@ impl Bucket {
             last_search: restore::LastSearch::default(),
             requests: Requests::default(),
             commits: CommitGate::new(world.clone()),
-            cache: Cache::new(world.clone(), cache_bytes),
+            cache: Cache::new(world.clone(), cache_bytes, Arc::clone(&budget)),
+            budget,
             status: Status::new(world.clone()),
             late_followers: LateFollowers::default(),
             scrub: scrub::Targets::default(),

@@ -8,10 +8,12 @@
 //! aborted ones even if their markers are later.
 
 use crate::{
-    Host, ask, claim,
+    Host, ask,
+    budget::Purpose,
+    claim,
+    download::Download,
     error::{BucketError, Result},
     mutants, ownership,
-    reads::READ_AHEAD_BLOCKS,
     repairs::{self, Repair},
     replicas::archive_start,
     run_all,
@@ -44,6 +46,12 @@ struct Backup {
     ownership: OnceCell<Result<()>>,
 }
 
+/// A recovery holds no memory of the budget between its turns, because the others may wait for it.
+struct Turn {
+    until: Mono,
+    download: Option<Download>,
+}
+
 struct Recovery<'a> {
     broker: &'a dyn Host,
     id: TopicIdPartition,
@@ -51,6 +59,7 @@ struct Recovery<'a> {
     head: Option<(LeaderEpoch, Arc<Head>)>,
     progress_at: Mono,
     has_copied: bool,
+    has_failed: bool,
     is_done: bool,
 }
 
@@ -114,34 +123,44 @@ fn unwritable() -> BucketError {
 
 impl<'a> Recovery<'a> {
     fn new(broker: &'a dyn Host, id: TopicIdPartition) -> Self {
-        Self { broker, id, head: None, progress_at: broker.now(), has_copied: false, is_done: false }
+        Self {
+            broker,
+            id,
+            head: None,
+            progress_at: broker.now(),
+            has_copied: false,
+            has_failed: false,
+            is_done: false,
+        }
     }
 
     async fn take_turn(&mut self, backup: &Backup) -> Result<()> {
         let Self { broker, id, .. } = *self;
-        let until = broker.now().plus(TURN);
+        let mut turn = Turn { until: broker.now().plus(TURN), download: None };
 
-        while !self.is_done && broker.now() < until {
+        while !self.is_done
+            && (broker.now() < turn.until || turn.download.as_ref().is_some_and(Download::has_unread))
+        {
             let Some(log) = ask(broker, id, move |shard| shard.lost_log(id)).await? else {
                 self.is_done = true;
                 break;
             };
 
-            match self.advance(backup, &log).await {
-                Ok(()) => self.progress_at = broker.now(),
+            match self.advance(backup, &log, &mut turn).await {
+                Ok(()) => (self.progress_at, self.has_failed) = (broker.now(), false),
                 Err(error) => self.handle_failure(&log, error).await?,
             }
         }
         Ok(())
     }
 
-    async fn advance(&mut self, backup: &Backup, log: &LostLog) -> Result<()> {
+    async fn advance(&mut self, backup: &Backup, log: &LostLog, turn: &mut Turn) -> Result<()> {
         let Some(head) = self.look_up(backup, log).await?.filter(|head| is_prefix(log, head)) else {
             return self.lead(log, Offset(0), Vec::new()).await;
         };
 
         if log.view.end < head.end {
-            self.copy_next(log, &head).await?;
+            self.copy_next(log, &head, turn).await?;
             self.has_copied = true;
             self.note(
                 Repair::WaitingLeader,
@@ -185,7 +204,7 @@ impl<'a> Recovery<'a> {
     }
 
     /// Moves the end of the log forward, or fails.
-    async fn copy_next(&self, log: &LostLog, head: &Head) -> Result<()> {
+    async fn copy_next(&self, log: &LostLog, head: &Arc<Head>, turn: &mut Turn) -> Result<()> {
         let Self { broker, id, .. } = *self;
         let reader = broker.bucket().own_reader(id)?;
         let short = log.short;
@@ -201,13 +220,17 @@ impl<'a> Recovery<'a> {
             let start = head.start;
             ask(broker, id, move |shard| shard.restart_short_log(id, &short, start)).await?;
         } else {
+            turn.download.take_if(|download| !Arc::ptr_eq(&download.head, head));
+            let download = turn.download.get_or_insert_with(|| {
+                let account = broker.bucket().budget.account(Purpose::Download, self.has_failed);
+                Download::new(reader, Arc::clone(head), account, turn.until)
+            });
+
             // compaction can leave the rest of an extent without batches
             let mut selection = Selection { next, ..Selection::default() };
             while selection.records.is_empty() {
-                let extent = reader.extent(head, selection.next).await?;
-                selection = reader.read_extent(extent, selection.next..head.end, usize::MAX).await?;
+                selection = download.read(selection.next..head.end).await?;
             }
-            reader.read_ahead(selection.next..head.end, READ_AHEAD_BLOCKS / 4);
 
             let batches: Vec<_> =
                 Batches::new(selection.records).map_while(std::result::Result::ok).collect();
@@ -260,6 +283,7 @@ impl<'a> Recovery<'a> {
     /// A log that lacks only its last seconds is not worth an outage. A whole log is, unless the topic says otherwise.
     async fn handle_failure(&mut self, log: &LostLog, error: BucketError) -> Result<()> {
         self.head = None;
+        self.has_failed = true;
 
         let may_give_up = !log.is_replacement || self.allows_unclean_election();
         if !may_give_up || self.broker.now().since(self.progress_at) < PATIENCE {

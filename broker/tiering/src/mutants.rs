@@ -29,4 +29,6 @@ klamm_types::mutants! {
     AppendAfterLastPoint,
     /// A leader whose head is lost or older gives up the records that are only in the bucket.
     GiveUpUnnamedRecords,
+    /// The objects that were uploaded beside a failed one count, although they come after it.
+    CountObjectsAfterFailure,
 }

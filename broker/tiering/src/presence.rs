@@ -16,18 +16,17 @@ pub(super) async fn unfolded(
     head: &Head,
     offsets: Range<Offset>,
 ) -> Result<Vec<Extent>> {
-    let mut extents = Vec::new();
-    for extent in head.extents_from(offsets.start) {
-        if extent.start >= offsets.end {
-            break;
-        }
-        let page = if extent.is_page() { if_present(store.page(id, *extent).await)? } else { None };
-        match page {
-            Some(page) => extents.extend(page.within(extent)),
-            None => extents.push(*extent),
-        }
+    let mut reads = Vec::new();
+    for &extent in head.extents_from(offsets.start).iter().take_while(|extent| extent.start < offsets.end) {
+        reads.push(async move {
+            let page = if extent.is_page() { if_present(store.page(id, extent).await)? } else { None };
+            Ok(page.map_or_else(|| vec![extent], |page| page.within(&extent).collect()))
+        });
     }
+    let (parts, result) = until_error(reads).await;
+    result?;
 
+    let mut extents = parts.concat();
     extents.retain(|extent| extent.end > offsets.start && extent.start < offsets.end);
     Ok(extents)
 }

@@ -209,13 +209,17 @@ impl Reader {
     /// Starts to load the first records of `offsets`, after a read that has ended there: up to the size of `blocks`
     /// full blocks. The read that needs them reports their errors.
     pub fn read_ahead(&self, offsets: Range<Offset>, blocks: usize) {
-        let window = self.cache.cursors.lock().window(self.id, offsets.start, blocks);
         let reader = self.clone();
-        let task = async move { drop(reader.prefetch(offsets, window).await) };
+        let task = async move { drop(reader.prefetch(offsets, blocks).await) };
         self.store.world.spawn.spawn("read ahead", Box::pin(task));
     }
 
-    async fn prefetch(&self, offsets: Range<Offset>, mut window: Window) -> Result<()> {
+    async fn prefetch(&self, offsets: Range<Offset>, blocks: usize) -> Result<()> {
+        // a task that begins late would load the blocks again that the reader has left behind
+        let Some(mut window) = self.cache.cursors.lock().window(self.id, offsets.start, blocks) else {
+            return Ok(());
+        };
+
         for extent in self.prefetch_sections(offsets.clone(), window).await? {
             let section = self.section(extent).await?;
             for &block in section.footer.blocks_from(offsets.start.max(extent.start)) {

@@ -18,7 +18,7 @@ use klamm_types::{Bytes, LeaderEpoch, Offset, Wall};
 use std::ops::Range;
 
 /// The most full blocks that are loaded ahead for all partitions of a fetch.
-pub const READ_AHEAD_BLOCKS: usize = 16;
+pub const READ_AHEAD_BLOCKS: usize = 32;
 
 /// Timestamps of ListOffsets (KIP-734, KIP-1005, KIP-1023).
 const MAX_TIMESTAMP: Wall = Wall(-3);

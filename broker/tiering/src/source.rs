@@ -206,22 +206,25 @@ impl Source {
     }
 
     async fn latest_head(&self, id: TopicIdPartition, pieces: &[Piece]) -> Result<Option<Head>> {
-        let Some(mut head) = self.decide(id, |candidates| candidates.latest(pieces)).await? else {
-            return Ok(None);
+        let latest = |candidates: &Candidates| {
+            let objects_end = candidates.objects.iter().flatten().map(|extent| extent.end).max();
+            Ok((candidates.latest(pieces)?, objects_end))
         };
+        let (Some(mut head), objects_end) = self.decide(id, latest).await? else { return Ok(None) };
         if !head.is_complete() {
             self.use_last_loan(id, &mut head).await?;
         }
 
         head.continue_with(pieces);
-        if pieces
-            .iter()
-            .any(|piece| piece.is_stable() && piece.writer >= head.claim && !piece.is_obsolete(&head))
+        if objects_end > Some(head.end)
+            || pieces
+                .iter()
+                .any(|piece| piece.is_stable() && piece.writer >= head.claim && !piece.is_obsolete(&head))
         {
             let url = self.store.url(&names::head(id)).await;
             tracing::warn!(
                 target: "klamm_server::bucket::source",
-                head = url, end = %head.end, "the backup of a partition ends early, because a journal object is missing"
+                head = url, end = %head.end, "the backup of a partition ends early, because an object is missing"
             );
         }
         Ok(Some(head))

@@ -124,7 +124,8 @@ impl Store {
     /// `transfer` is `None` for a small call.
     async fn attempt<T>(&self, transfer: Option<Transfer<'_>>, mut call: ObjectFuture<'_, T>) -> Attempt<T> {
         let began = self.world.clock.now().mono;
-        let mut limit = transfer.as_ref().map_or(SMALL_CALL_MAX, Transfer::limit);
+        let mut limit = transfer.as_ref().map_or(SMALL_CALL_MAX, Transfer::limit_alone);
+        let mut beside_others = transfer.as_ref().map_or(SMALL_CALL_MAX, Transfer::limit);
         loop {
             let ended = self.world.deadline(began.plus(limit), &mut call).await;
             let Some(transfer) = &transfer else {
@@ -132,10 +133,11 @@ impl Store {
             };
 
             let now = self.world.clock.now().mono;
+            // later calls may have taken a part of the link
+            beside_others = beside_others.max(transfer.limit());
             match ended {
                 Ok(result) => return Attempt::Ended(result.inspect(|_| transfer.note_success(began, now))),
-                // later calls have taken a part of the link
-                Err(_) if transfer.limit() > limit => limit = transfer.limit(),
+                Err(_) if beside_others > limit && !transfer.is_overtaken() => limit = beside_others,
                 Err(_) => {
                     transfer.note_miss(now);
                     return Attempt::Silent(limit);

@@ -11,7 +11,7 @@
 #[cfg(test)]
 mod tests;
 
-use crate::{Extent, Head, Mark, Piece};
+use crate::{Extent, Head, Mark, Piece, UNCONFIRMED_OBJECTS_MAX};
 use klamm_log::LeaderEpochCache;
 use klamm_types::{Offset, invariant};
 use std::{collections::BTreeMap, ops::Range};
@@ -106,7 +106,7 @@ impl Candidates {
     }
 
     /// Returns the head for a restore without a point, which `pieces` then continue. If it is rebuilt from objects with
-    /// a hole, it is incomplete and has the later records.
+    /// a hole, it has the records on one side. With the later ones it is incomplete.
     pub fn latest(&self, pieces: &[Piece]) -> Result<Option<Head>, Undecided> {
         if self.current.is_some() {
             return Ok(self.current.clone());
@@ -117,8 +117,8 @@ impl Candidates {
         let Some(start) = extents.map(|extent| extent.start).min() else { return Ok(None) };
         let end = objects.iter().map(|extent| extent.end).max().unwrap_or(Offset(0));
 
-        let mut head = self.changes()?.newest.clone().unwrap_or(Head::empty(start, start));
-        let _ = head.rebuild(objects, end, &LeaderEpochCache::default());
+        let known = self.changes()?.newest.clone().unwrap_or(Head::empty(start, start));
+        let mut head = last_long_run(&known, objects, end);
         head.claim = objects.iter().filter_map(|extent| extent.object.epoch()).fold(head.claim, Ord::max);
         Ok(Some(head))
     }
@@ -147,6 +147,28 @@ impl Candidates {
     fn objects(&self) -> Result<&[Extent], Undecided> {
         self.objects.as_deref().ok_or(Undecided::NeedsObjects)
     }
+}
+
+/// The later records count, unless they are so few that a failed upload can have left them. Those must not hide the log
+/// before the hole, so the larger part counts then.
+fn last_long_run(known: &Head, objects: &[Extent], end: Offset) -> Head {
+    let run_until = |end: Offset| {
+        let mut run = known.clone();
+        let hole = run.rebuild(objects, end, &LeaderEpochCache::default()).err();
+        (run, hole)
+    };
+
+    let (mut best, mut hole) = run_until(end);
+    let mut later_objects = best.extents.len();
+    while let Some(offsets) = hole.take().filter(|_| later_objects < UNCONFIRMED_OBJECTS_MAX) {
+        let run;
+        (run, hole) = run_until(offsets.start);
+        later_objects += run.extents.len();
+        if run.bytes() > best.bytes() {
+            best = run;
+        }
+    }
+    best
 }
 
 impl Head {

@@ -5,10 +5,6 @@ use klamm_metadata::decide::RestoredPartition;
 use klamm_types::{Mono, Offset, invariant};
 use std::{collections::VecDeque, ops::Range, time::Duration};
 
-/// The objects of one round: all, and those that pass through the broker's memory.
-const JOBS_MAX: usize = 16;
-const DOWNLOADS_MAX: usize = 2;
-
 const RATE_WINDOW: Duration = Duration::from_secs(60);
 
 /// One new object.
@@ -46,10 +42,6 @@ pub fn plan_copy(
             continue;
         }
 
-        let downloads = jobs.iter().filter(|job| !job.is_server_side).count();
-        if jobs.len() == JOBS_MAX || (downloads == DOWNLOADS_MAX && !is_server_side) {
-            break;
-        }
         jobs.push(CopyJob { extents: vec![*extent], offsets: wanted, is_server_side });
     }
 
@@ -130,8 +122,7 @@ mod tests {
     fn the_store_copies_only_large_objects_that_are_wanted_whole() {
         assert_eq!(plan(&[5, 5, 90, 5], 0..1000, true), [(980, false), (970, true), (960, false)]);
         assert_eq!(plan(&[90; 3], 975..995, true), [(990, false), (980, true), (975, false)]);
-        assert_eq!(plan(&[40; 9], 0..1000, false), [(980, false), (960, false)]);
-        assert_eq!(plan(&[90; 50], 0..1000, true).len(), JOBS_MAX);
+        assert_eq!(plan(&[40; 5], 0..1000, false), [(980, false), (960, false), (950, false)]);
     }
 
     #[test]

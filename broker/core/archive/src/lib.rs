@@ -43,7 +43,7 @@ pub use history::{Entry, Expiry, Standing};
 pub use journal::{Journal, JournalBuilder, Piece};
 pub use lag::{Delay, Lag, LatePartition};
 pub use pace::Pace;
-pub use plan::{Action, Agenda, Limits, LogView, Stage};
+pub use plan::{Action, Agenda, Limits, LogView, Stage, UNCONFIRMED_OBJECTS_MAX};
 pub use point::{JournalRef, Loan, Mark, Point, PointRef, Rank};
 pub use round::{Answer, Notice, Order, Poll, Report, ReportRequest, Stop, Uploads};
 pub use sample::Sample;

@@ -2,7 +2,8 @@
 //!
 //! All uploads of a round become due at the same moment, and all brokers have their rounds together. At full speed
 //! they would take every core for a while, and producers would wait. So they take turns at a low rate, but only in the
-//! first part of the round. A broker with more to upload does the rest at full speed.
+//! first part of the round. A broker with more to upload does the rest at full speed. One with much more has no
+//! pace, which would only make its backup older.
 
 use klamm_types::Mono;
 use std::time::Duration;
@@ -16,11 +17,15 @@ const PARTS: u32 = 5;
 /// A broker that stops waits seven seconds for its last restore point, and that needs the uploads of all brokers.
 const PACED_MAX: Duration = Duration::from_secs(2);
 
+/// A round has no pace if that would cover less than one part in this many of its bytes.
+const BACKLOG_PARTS: f64 = 4.0;
+
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Pace {
     began: Option<Mono>,
     until: Mono,
     next_turn: Mono,
+    backlog_bytes: usize,
 }
 
 impl Pace {
@@ -29,7 +34,18 @@ impl Pace {
         let is_early = self.began.is_some_and(|began| now.since(began) < interval / 2);
         let paced = if is_early { Duration::ZERO } else { PACED_MAX.min(interval / PARTS) };
 
-        *self = Self { began: Some(now), until: now.plus(paced), next_turn: now };
+        *self = Self { began: Some(now), until: now.plus(paced), next_turn: now, backlog_bytes: 0 };
+    }
+
+    /// Counts bytes that this round has to upload.
+    pub fn add_backlog(&mut self, bytes: usize) {
+        let Some(began) = self.began else { return };
+        self.backlog_bytes = self.backlog_bytes.saturating_add(bytes);
+
+        let paced_bytes = self.until.since(began).as_secs_f64() * BYTES_PER_SECOND;
+        if self.backlog_bytes as f64 > BACKLOG_PARTS * paced_bytes {
+            self.until = began;
+        }
     }
 
     #[must_use]
@@ -70,6 +86,22 @@ mod tests {
         pace.take_turn(at(1400), 1 << 30);
         pace.begin_round(at(3000), Duration::from_secs(2));
         assert_eq!(pace.take_turn(at(3000), EIGHTH), at(3000));
+    }
+
+    #[test]
+    fn a_round_with_a_large_backlog_has_no_pace() {
+        let interval = Duration::from_secs(10);
+        let mut pace = Pace::default();
+
+        pace.begin_round(at(0), interval);
+        pace.add_backlog(200 << 20);
+        assert!(pace.applies(at(1)));
+        pace.add_backlog(100 << 20);
+        assert!(!pace.applies(at(1)));
+
+        pace.begin_round(at(10_000), interval);
+        pace.add_backlog(100 << 20);
+        assert!(pace.applies(at(10_001)));
     }
 
     #[test]

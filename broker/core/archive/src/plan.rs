@@ -19,6 +19,9 @@ const BACKLOG_OBJECTS: usize = 4;
 /// Expired records wait this many intervals at most for a step of retention. That is six hours by default.
 const RETENTION_INTERVALS: u32 = 36;
 
+/// The most objects of an upload from the first one on that has not ended. A failure leaves fewer behind its hole.
+pub const UNCONFIRMED_OBJECTS_MAX: usize = 32;
+
 /// A log that this broker leads.
 #[derive(Clone, Debug)]
 pub struct LogView {

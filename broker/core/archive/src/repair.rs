@@ -23,13 +23,13 @@ impl Agenda {
         self.repair.as_ref().is_none_or(|offsets| *offsets == WHOLE_LOG)
     }
 
-    /// Adds an upload to the rewrite. `has_gaps` shows that the log was compacted, whatever its policy is now.
-    pub fn add_rewritten(&mut self, extent: Extent, has_gaps: bool) {
-        if has_gaps && !self.rewrites_whole_log() {
+    /// Adds uploads to the rewrite. One that has gaps shows that the log was compacted, whatever its policy is now.
+    pub fn add_rewritten(&mut self, uploads: &[(Extent, bool)]) {
+        if uploads.iter().any(|(_, has_gaps)| *has_gaps) && !self.rewrites_whole_log() {
             self.repair = Some(WHOLE_LOG);
             self.rewritten.clear();
         } else {
-            self.rewritten.push(extent);
+            self.rewritten.extend(uploads.iter().map(|(extent, _)| *extent));
         }
     }
 

@@ -98,8 +98,9 @@ pub enum RequiredRole {
     Replica,
 }
 
-fn new_bucket(node: &Node, stores: Stores) -> Bucket {
-    Bucket::new(&node.world, &node.settings, stores, &node.metrics.bucket)
+/// `budget` has two thirds of `klamm.memory.budget.bytes`, and the bucket gets an additional half.
+fn new_bucket(node: &Node, stores: Stores, budget: &Budget) -> Bucket {
+    Bucket::new(&node.world, &node.settings, stores, &node.metrics.bucket, budget.total_bytes() / 4 * 3)
 }
 
 /// The rules of `authorizer.class.name`.
@@ -163,7 +164,7 @@ impl Broker {
             producer_ids: ProducerIds::default(),
             authorizer: authorizer(settings),
             quotas: ClientQuotas::new(settings),
-            bucket: new_bucket(&node, Stores::default()),
+            bucket: new_bucket(&node, Stores::default(), &budget),
             transit: Transit::new(None, budget.total_bytes()),
             standby: crate::standby::Standby::new(settings, node.now()),
             registry: crate::registry::new_state(&node),
@@ -179,7 +180,7 @@ impl Broker {
 
     pub(crate) fn with_stores(self, stores: Stores) -> Self {
         let transit = Transit::new(stores.transit.clone(), self.budget.total_bytes());
-        Self { bucket: new_bucket(&self.node, stores), transit, ..self }
+        Self { bucket: new_bucket(&self.node, stores, &self.budget), transit, ..self }
     }
 
     /// Runs a task until it ends, or until the shutdown.

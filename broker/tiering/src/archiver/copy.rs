@@ -1,7 +1,7 @@
 //! Joins the records of several objects, for a merge within the partition or for a restore.
 
-use super::{Step, upload::reserve};
-use crate::{error::Result, store::Store, until_error};
+use super::Step;
+use crate::{budget::Purpose, download::WholeSection, error::Result, store::Store, until_error};
 use klamm_archive::{BadObject, Content, Extent, Footer, Head, Selection};
 use klamm_types::{Bytes, Offset, TopicIdPartition};
 use std::ops::Range;
@@ -17,15 +17,16 @@ pub(super) struct Joined {
 impl Step<'_> {
     pub(super) async fn merge(&mut self, mut head: Head, indexes: Range<usize>) -> Result<()> {
         let extents = &head.extents[indexes.clone()];
-        let bytes = extents.iter().map(|extent| extent.bytes as usize).sum::<usize>();
-        let _memory = reserve(self.memory, bytes.min(self.broker.bucket().limits.object_bytes)).await;
+        let account = self.broker.bucket().budget.account(Purpose::Upload, false);
+        let _room = account.room(extents.iter().map(WholeSection::memory_bytes).sum()).await;
         let joined =
             join_last(self.store, self.log.id, extents, head.start..head.end, extents.len().min(2)).await?;
 
         // Retention counts from the last upload if there are no timestamps, and a rewrite is due after the first.
         let indexes = indexes.end - joined.extents..indexes.end;
         let last = head.extents[indexes.end - 1];
-        let merged = self.put_content(joined.content, joined.producers).await?;
+        let merged =
+            self.put_content(joined.content, joined.producers).await.inspect_err(|_| self.plan_sweep())?;
         let uploaded =
             if merged.max_timestamp.0 < 0 { last.uploaded } else { head.extents[indexes.start].uploaded };
         head.extents.splice(indexes, [Extent { end: last.end, uploaded, ..merged }]);
@@ -57,15 +58,11 @@ pub(super) async fn join_last(
     Ok(Joined { content, producers: sections[0].0.producers.clone(), extents: extents.len() })
 }
 
-/// Reads past the cache, which is for consumers.
 async fn read_section(store: &Store, id: TopicIdPartition, extent: Extent) -> Result<(Footer, Vec<Bytes>)> {
-    let (key, footer) = (extent.object.key(id), store.footer(id, extent).await?);
-    let start = footer.blocks.first().map_or(extent.index_position, |first| first.position);
-    let mut all = store.get(&key, Some(start..extent.index_position)).await?.bytes;
-    let blocks =
-        footer.blocks.iter().map(|block| block.check(all.split_to(all.len().min(block.length as usize))));
-    let blocks: std::result::Result<Vec<_>, _> = blocks.collect();
-    Ok((footer, store.checked(&key, blocks).await?))
+    let section = WholeSection::load(store, id, extent).await?;
+    let blocks = section.footer.blocks.iter().map(|block| section.block(block)).collect();
+
+    Ok((section.footer, store.checked(&extent.object.key(id), blocks).await?))
 }
 
 fn add_block(

@@ -21,7 +21,6 @@ use klamm_archive::{Action, Agenda, Head, LogView, ObjectName, Page, names};
 use klamm_types::{Bytes, Offset};
 use klamm_world::{ObjectVersion, When};
 use std::ops::Range;
-use tokio::sync::Semaphore;
 
 #[derive(Default)]
 pub(super) struct Archiver {
@@ -31,6 +30,8 @@ pub(super) struct Archiver {
     /// Restore points use the head during the next step, so that is [`Action::CopyRestored`] or none.
     pub only_copies: bool,
     scan: Scan,
+    /// The last upload or copy has ended with an error.
+    has_failed: bool,
     /// The failure of the last [`Action::Delete`].
     pub deletion_error: Option<BucketError>,
     /// [`LogView::compaction_reach`] at the start of the running rewrite.
@@ -44,15 +45,12 @@ pub(super) struct Archiver {
 pub(super) struct Context<'a> {
     pub broker: &'a dyn Host,
     pub store: &'a Store,
-    /// The memory for uploads, in KiB.
-    pub memory: &'a Semaphore,
 }
 
 struct Step<'a> {
     archiver: &'a mut Archiver,
     broker: &'a dyn Host,
     store: &'a Store,
-    memory: &'a Semaphore,
     log: &'a LogView,
 }
 
@@ -83,14 +81,14 @@ impl Archiver {
 
     /// Executes the next step, if there is one.
     pub async fn advance(&mut self, context: Context<'_>, log: &LogView) -> Result<()> {
-        let Context { broker, store, memory } = context;
+        let Context { broker, store } = context;
         let log = &on_leader(broker, log, |leader| leader.view()).await?;
         let Some(action) = self.next_action(broker, log) else { return Ok(()) };
         if self.only_copies && action != Action::CopyRestored {
             return Ok(());
         }
 
-        Step { archiver: self, broker, store, memory, log }.execute(action).await
+        Step { archiver: self, broker, store, log }.execute(action).await
     }
 }
 
@@ -140,16 +138,15 @@ impl Step<'_> {
         Ok(())
     }
 
-    /// Uploads an object that no head names yet.
-    async fn put(&mut self, name: ObjectName, parts: Vec<Bytes>) -> Result<()> {
-        let result = self.store.put(&name.key(self.log.id), parts, When::Always).await;
-        result.map(drop).inspect_err(|_| self.plan_sweep())
+    /// Uploads an object that no head names yet. A failure needs a sweep.
+    async fn put(&self, name: ObjectName, parts: Vec<Bytes>) -> Result<()> {
+        self.store.put(&name.key(self.log.id), parts, When::Always).await.map(drop)
     }
 
     async fn fold(&mut self, mut head: Head, indexes: Range<usize>) -> Result<()> {
         let name = ObjectName::Page(self.log.epoch, self.broker.world().random_u64());
         let (bytes, page) = Page::build(name, &head.extents[indexes.clone()]).ok_or(BucketError::Outdated)?;
-        self.put(name, vec![bytes]).await?;
+        self.put(name, vec![bytes]).await.inspect_err(|_| self.plan_sweep())?;
         head.extents.splice(indexes, [page]);
         self.write(head).await
     }

@@ -5,15 +5,17 @@
 
 use super::{Step, copy::join_last, upload::BATCH_FOR};
 use crate::{
+    budget::{Account, Purpose, Room},
+    download::WholeSection,
     error::{BucketError, Result},
     mutants,
+    pipeline::Pipeline,
     reader::Reader,
     source::explain,
-    until_error,
 };
-use klamm_archive::{CopyJob, Extent, Head, ObjectBuilder, ObjectName, names, plan_copy};
+use klamm_archive::{CopyJob, Extent, Head, ObjectName, names, plan_copy};
 use klamm_metadata::decide::{Origin, RestoreLoss};
-use klamm_types::{Bytes, Offset};
+use klamm_types::{Bytes, Mono, Offset};
 use klamm_world::When;
 use std::{collections::BTreeSet, time::Duration};
 
@@ -22,6 +24,10 @@ const EXTENTS_MAX: usize = 128;
 
 /// After a server-side copy has failed, all records pass through the broker for this long.
 const REFUSAL_LASTS: Duration = Duration::from_secs(60);
+
+fn memory_bytes(job: &CopyJob) -> usize {
+    job.extents.iter().map(WholeSection::memory_bytes).sum()
+}
 
 impl Step<'_> {
     pub(super) async fn copy_restored(&mut self, mut head: Head) -> Result<()> {
@@ -34,12 +40,12 @@ impl Step<'_> {
         let source = self.broker.bucket().source_reader(&image, self.log.id)?;
         let until = self.broker.now().plus(BATCH_FOR);
 
-        let mut result = match self.copy_round(&source, &mut head).await {
-            Err(error) if source.may_retry(&error) => self.copy_round(&source, &mut head).await,
+        let mut result = match self.copy_round(&source, &mut head, until).await {
+            Err(error) if source.may_retry(&error) => self.copy_round(&source, &mut head, until).await,
             result => result,
         };
         while result.is_ok() && !head.is_complete() && self.broker.now() < until {
-            result = self.copy_round(&source, &mut head).await;
+            result = self.copy_round(&source, &mut head, until).await;
         }
 
         match result {
@@ -68,10 +74,21 @@ impl Step<'_> {
     }
 
     /// Adds the objects before the first failure to `head`.
-    async fn copy_round(&mut self, source: &Reader, head: &mut Head) -> Result<()> {
+    async fn copy_round(&mut self, source: &Reader, head: &mut Head, until: Mono) -> Result<()> {
         let began = self.broker.now();
         let jobs = self.plan_round(source, head).await?;
-        let (copies, result) = until_error(jobs.iter().map(|job| self.copy_job(source, job))).await;
+        let account = self.broker.bucket().budget.account(Purpose::Copy, self.archiver.has_failed);
+
+        let mut copies = Pipeline::new(account.clone(), until);
+        let mut begun = 0;
+        for job in &jobs {
+            let bytes = if job.is_server_side { 0 } else { memory_bytes(job) };
+            let Some(room) = copies.room(bytes).await else { break };
+            copies.push(self.copy_job(source, job, room, &account));
+            begun += 1;
+        }
+        let (copies, result) = copies.finish().await;
+        self.archiver.has_failed = result.is_err();
 
         // A job whose reads have failed has only its newest records, and then the next one does not reach the head.
         let mut used = 0;
@@ -85,7 +102,7 @@ impl Step<'_> {
         }
 
         let refused_at = *self.broker.bucket().copying.refused_at.lock();
-        if used < jobs.len() || refused_at >= Some(began) {
+        if used < begun || refused_at >= Some(began) {
             self.plan_sweep();
         }
         result
@@ -119,27 +136,27 @@ impl Step<'_> {
         Ok(plan_copy(&extents, &offsets, &bucket.limits, |extent| copyable.contains(&extent.start)))
     }
 
-    async fn copy_job(&self, source: &Reader, job: &CopyJob) -> Result<Extent> {
-        if job.is_server_side
-            && let Some(extent) = self.copy_server_side(source, job.extents[0]).await?
-        {
-            return Ok(extent);
+    async fn copy_job(
+        &self,
+        source: &Reader,
+        job: &CopyJob,
+        mut room: Room,
+        account: &Account,
+    ) -> Result<Extent> {
+        if job.is_server_side {
+            if let Some(extent) = self.copy_server_side(source, job.extents[0]).await? {
+                return Ok(extent);
+            }
+
+            drop(room); // it may be the reserve, for which the larger room would wait
+            room = account.room(memory_bytes(job)).await;
         }
 
-        let bucket = self.broker.bucket();
-        let _memory = bucket.copying.memory.acquire().await.expect("the semaphore is never closed");
-        let content =
-            join_last(&source.store, source.id, &job.extents, job.offsets.clone(), 1).await?.content;
-
-        let world = self.broker.world();
-        let name = ObjectName::Records(self.log.epoch, world.random_u64());
-        let now = world.clock.now().wall;
-        let mut object = ObjectBuilder::new(name, bucket.limits.block_bytes());
-        let (extent, parts) =
-            world.blocking(move || (object.add(content, Bytes::new(), now), object.finish())).await;
-
-        self.store.put(&name.key(self.log.id), parts, When::Always).await?;
-        Ok(extent)
+        let copy = async {
+            let joined = join_last(&source.store, source.id, &job.extents, job.offsets.clone(), 1).await?;
+            self.put_content(joined.content, Bytes::new()).await
+        };
+        room.time(copy).await
     }
 
     /// `None` if the records must pass through the broker after all.

@@ -9,7 +9,6 @@ mod requests;
 pub(crate) use requests::Requests;
 
 use super::{
-    LANES,
     archiver::{Archiver, Context},
     error::{BucketError, Result},
     journal::{self, Backlog, Round},
@@ -28,13 +27,27 @@ use std::{
     ops::Range,
     time::Duration,
 };
-use tokio::sync::Semaphore;
 
-/// The number of steps that run at the same time: others, and urgent ones.
-const LANES_BY_URGENCY: [usize; 2] = [2, LANES];
+/// The steps of one kind do not wait for those of another.
+#[derive(Clone, Copy)]
+enum Lane {
+    Urgent,
+    Copies,
+    Upkeep,
+}
 
-/// The number of whole objects that are in memory for their upload.
-const OBJECTS_IN_MEMORY: usize = 4;
+/// The lanes, with the number of steps that run at the same time. The budget limits the memory of their records.
+const LANES: [(Lane, usize); 3] = [(Lane::Urgent, 32), (Lane::Copies, 16), (Lane::Upkeep, 2)];
+
+impl Lane {
+    fn of(action: &Action) -> Self {
+        match action {
+            Action::CopyRestored => Self::Copies,
+            _ if action.is_urgent() => Self::Urgent,
+            _ => Self::Upkeep,
+        }
+    }
+}
 
 /// The longest time for which work is gathered.
 const SOON_MAX: Duration = Duration::from_millis(500);
@@ -98,6 +111,12 @@ impl Led {
         self.archived.map(|end| self.pieces.back().map_or(end, |(offsets, _)| offsets.end))
     }
 
+    /// An estimate of what the steps of the partition are about to upload.
+    fn due_bytes(&self) -> usize {
+        let has_step = self.is_queued || self.archiver.is_none();
+        self.stored_end().filter(|_| has_step).map_or(0, |end| self.log.stable_bytes_from(end))
+    }
+
     /// Keeps the pieces that continue the head. One that was lost or older may end before them.
     fn follow_head(&mut self, end: Offset) {
         self.archived = Some(end);
@@ -117,20 +136,21 @@ impl Led {
 }
 
 enum Done {
-    Step { log: LogView, archiver: Box<Archiver>, is_urgent: bool, result: Result<()> },
+    Step { log: LogView, archiver: Box<Archiver>, lane: Lane, result: Result<()> },
     Journal(Round),
 }
 
 struct Leaders<'a> {
     context: Context<'a>,
     led: BTreeMap<TopicIdPartition, Led>,
-    queues: [VecDeque<TopicIdPartition>; 2],
-    busy_lanes: [usize; 2],
+    queues: [VecDeque<TopicIdPartition>; 3],
+    busy_lanes: [usize; 3],
     running: FuturesUnordered<BoxFuture<'a, Done>>,
     sampled_at: Mono,
     history: History,
     journal_at: Option<Mono>,
     is_journal_running: bool,
+    has_journal_failed: bool,
     publish_at: Option<Mono>,
 }
 
@@ -161,8 +181,7 @@ fn has_leaderships(broker: &dyn Host, thread: usize) -> bool {
 
 pub(super) async fn run(broker: &dyn Host, store: &Store) {
     let bucket = broker.bucket();
-    let memory = Semaphore::new(OBJECTS_IN_MEMORY * (bucket.limits.object_bytes >> 10));
-    let mut leaders = Leaders::new(Context { broker, store, memory: &memory });
+    let mut leaders = Leaders::new(Context { broker, store });
     let (mut tick_at, mut look_at) = (broker.now(), None);
     let mut changed = Box::pin(broker.metadata_changed());
     loop {
@@ -198,12 +217,13 @@ impl<'a> Leaders<'a> {
             context,
             led: BTreeMap::new(),
             queues: Default::default(),
-            busy_lanes: [0; 2],
+            busy_lanes: [0; 3],
             running: FuturesUnordered::new(),
             sampled_at: context.broker.now(),
             history: History::default(),
             journal_at: None,
             is_journal_running: false,
+            has_journal_failed: false,
             publish_at: None,
         }
     }
@@ -244,7 +264,9 @@ impl<'a> Leaders<'a> {
         self.sampled_at = now;
         if is_tick {
             self.journal_at = Some(now);
-            bucket.pace.lock().begin_round(now, bucket.tick);
+            let mut pace = bucket.pace.lock();
+            pace.begin_round(now, bucket.tick);
+            pace.add_backlog(self.led.values().map(Led::due_bytes).sum());
         }
         self.settle_all();
         self.publish();
@@ -278,7 +300,7 @@ impl<'a> Leaders<'a> {
         archiver.agenda.pinned_start = mark.map(|mark| mark.start);
         match archiver.next_action(self.context.broker, &led.log) {
             Some(action) => {
-                self.queues[usize::from(action.is_urgent())].push_back(id);
+                self.queues[Lane::of(&action) as usize].push_back(id);
                 led.is_queued = true;
             }
             None => led.error = None,
@@ -288,15 +310,15 @@ impl<'a> Leaders<'a> {
     fn start_work(&mut self) {
         let (context, now) = (self.context, self.context.broker.now());
         if !self.is_journal_running && self.journal_at.take_if(|at| *at <= now).is_some() {
-            let logs = self.unjournaled();
+            let (logs, is_retry) = (self.unjournaled(), self.has_journal_failed);
             self.is_journal_running = true;
             self.running.push(Box::pin(async move {
-                Done::Journal(journal::write(context.broker, context.store, logs).await)
+                Done::Journal(journal::write(context.broker, context.store, logs, is_retry).await)
             }));
         }
-        for (lane, is_urgent) in [(1, true), (0, false)] {
-            while self.busy_lanes[lane] < LANES_BY_URGENCY[lane]
-                && let Some(id) = self.queues[lane].pop_front()
+        for (lane, steps_max) in LANES {
+            while self.busy_lanes[lane as usize] < steps_max
+                && let Some(id) = self.queues[lane as usize].pop_front()
             {
                 let mark = self.open_mark(id);
                 let Some(led) = self.led.get_mut(&id).filter(|led| led.is_queued) else { continue };
@@ -306,8 +328,8 @@ impl<'a> Leaders<'a> {
                     archiver.next_action(context.broker, &led.log) == Some(Action::CopyRestored);
                 led.head_before_copy = archiver.head().filter(|_| archiver.only_copies).cloned();
                 led.is_queued = false;
-                self.busy_lanes[lane] += 1;
-                self.running.push(Box::pin(step(context, Box::new(archiver), led.log.clone(), is_urgent)));
+                self.busy_lanes[lane as usize] += 1;
+                self.running.push(Box::pin(step(context, Box::new(archiver), led.log.clone(), lane)));
             }
         }
         if self.publish_at.is_some_and(|at| at <= now || self.running.is_empty()) {
@@ -332,8 +354,8 @@ impl<'a> Leaders<'a> {
         self.publish_at = self.publish_at.or(Some(self.soon()));
         match done {
             Done::Journal(round) => self.finish_journal(round),
-            Done::Step { log, archiver, is_urgent, result } => {
-                self.busy_lanes[usize::from(is_urgent)] -= 1;
+            Done::Step { log, archiver, lane, result } => {
+                self.busy_lanes[lane as usize] -= 1;
                 self.finish_step(log, *archiver, result);
             }
         }
@@ -341,6 +363,7 @@ impl<'a> Leaders<'a> {
 
     fn finish_journal(&mut self, round: Round) {
         self.is_journal_running = false;
+        self.has_journal_failed = round.result.is_err();
         for log in round.logs {
             self.led
                 .entry(log.id)
@@ -400,6 +423,7 @@ impl<'a> Leaders<'a> {
             }
             self.journal_at = Some(self.journal_at.map_or(soon, |at| at.min(soon)));
             self.review(id);
+            self.context.broker.bucket().pace.lock().add_backlog(self.led[&id].due_bytes());
         } else if result.is_ok() && led.needs_review {
             self.review(id);
         } else if result.is_ok() {
@@ -432,7 +456,7 @@ impl<'a> Leaders<'a> {
     }
 }
 
-async fn step(context: Context<'_>, mut archiver: Box<Archiver>, log: LogView, is_urgent: bool) -> Done {
+async fn step(context: Context<'_>, mut archiver: Box<Archiver>, log: LogView, lane: Lane) -> Done {
     let result = archiver.advance(context, &log).await;
     if let Err(error) = &result {
         context.broker.bucket().scrub.suspect_after(log.id, error);
@@ -446,10 +470,10 @@ async fn step(context: Context<'_>, mut archiver: Box<Archiver>, log: LogView, i
         leader.view()
     });
     match view.await {
-        Ok(log) => Done::Step { log, archiver, is_urgent, result },
+        Ok(log) => Done::Step { log, archiver, lane, result },
         Err(error) => {
             archiver.forget_head(); // no mark may rest on an upload of a log whose compaction is unknown
-            Done::Step { log, archiver, is_urgent, result: Err(error) }
+            Done::Step { log, archiver, lane, result: Err(error) }
         }
     }
 }

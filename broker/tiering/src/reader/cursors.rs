@@ -15,6 +15,7 @@ const FULL_BLOCK_BYTES: u64 = 1 << 20;
 
 /// The small blocks of a slow partition cost round trips and little memory, so a window may have more of them.
 const SMALL_BLOCKS_PER_FULL: usize = 4;
+const BLOCKS_MAX: usize = 64;
 
 /// The limits of a load ahead. They include the block with the next record.
 #[derive(Clone, Copy)]
@@ -81,13 +82,13 @@ impl Cursors {
         left
     }
 
-    /// The window of the reader at `offset`, which wants up to `full_blocks`.
-    pub fn window(&self, id: TopicIdPartition, offset: Offset, full_blocks: usize) -> Window {
-        let blocks_read = self.find(id, offset).map_or(1, |place| self.all[&place].blocks_read);
+    /// The window of the reader at `offset`, which wants up to `full_blocks`. `None` if it has gone on.
+    pub fn window(&self, id: TopicIdPartition, offset: Offset, full_blocks: usize) -> Option<Window> {
+        let blocks_read = self.all[&self.find(id, offset)?].blocks_read;
         let share = self.budget_bytes / self.all.len().max(1) as u64;
-        Window {
-            blocks: (2 * blocks_read).min(SMALL_BLOCKS_PER_FULL * full_blocks),
+        Some(Window {
+            blocks: (2 * blocks_read).min(SMALL_BLOCKS_PER_FULL * full_blocks).min(BLOCKS_MAX),
             bytes: share.min(full_blocks as u64 * FULL_BLOCK_BYTES),
-        }
+        })
     }
 }

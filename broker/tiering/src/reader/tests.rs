@@ -1,7 +1,9 @@
 use super::*;
 use crate::{
     READ_AHEAD_BLOCKS,
-    store::memory::{self, Memory, ROUND_TRIP},
+    budget::{Budget, NO_DEADLINE, Purpose},
+    download::Download,
+    store::memory::{self, Fault, Memory, ROUND_TRIP},
 };
 use futures::future::join_all;
 use klamm_archive::{Content, ObjectBuilder, ObjectName};
@@ -43,7 +45,7 @@ fn upload(partitions: i32, shape: Shape) -> (Arc<Memory>, Vec<Reader>) {
     }
     memory.state.lock().objects.extend(ids.iter().map(|id| (names::head(*id), head.encode())));
 
-    let cache = Cache::new(store.world.clone(), CACHE_BYTES);
+    let cache = Cache::new(store.world.clone(), CACHE_BYTES, Budget::new(store.world.clone(), 16 << 20, 0));
     let store = Arc::new(store);
     let reader = |id| Reader { id, store: Arc::clone(&store), source: None, cache: Arc::clone(&cache) };
     (memory, ids.into_iter().map(reader).collect())
@@ -117,4 +119,108 @@ async fn a_damaged_small_object_is_refused_until_it_is_mended() {
     }
     memory.state.lock().objects.insert(key, whole);
     assert!(consume(&readers[0], 1, Duration::ZERO).await > 500);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_consumer_of_a_far_store_gets_many_times_the_rate_of_a_request() {
+    let (memory, readers) = upload(2, Shape { objects: 10, ..LARGE });
+    memory.make_far(1);
+    let time_of = async |reader, records| {
+        let began = Instant::now();
+        consume(reader, records, Duration::ZERO).await;
+        began.elapsed()
+    };
+
+    let whole = time_of(&readers[0], 320).await;
+    assert_eq!(memory.state.lock().calls, 1 + 10 + 160);
+    let first_half = time_of(&readers[1], 160).await;
+    assert!(80e6 / (whole - first_half).as_secs_f64() > 500e6, "{whole:?}, {first_half:?}");
+}
+
+/// Objects and rates are smaller by this factor than the real ones, so the times are the same.
+const SCALE: usize = 64;
+const SCALED: Shape = Shape { objects: 100, batches: 4, record_bytes: (4 << 20) / SCALE - 200 };
+const SCALED_OBJECT_BYTES: usize = (16 << 20) / SCALE;
+
+async fn start_download(reader: &Reader, budget: &Arc<Budget>, is_retry: bool) -> Download {
+    let account = budget.account(Purpose::Download, is_retry);
+    Download::new(reader.clone(), reader.head().await.unwrap(), account, NO_DEADLINE)
+}
+
+/// Returns the offset that it has reached, and its error.
+async fn read_from(download: &mut Download, mut next: Offset) -> (Offset, Option<BucketError>) {
+    while next < download.head.end {
+        let selection = match download.read(next..download.head.end).await {
+            Ok(selection) => selection,
+            Err(error) => return (next, Some(error)),
+        };
+        for batch in klamm_records::Batches::new(selection.records) {
+            assert_eq!(batch.unwrap().header().base_offset, next);
+            next = next.plus(1);
+        }
+    }
+    (next, None)
+}
+
+#[tokio::test(start_paused = true)]
+async fn downloads_take_one_request_for_each_object_and_few_waits() {
+    for (partitions, objects, millis_max) in [(1, 24, 590), (1, 240, 2750), (10, 24, 2750), (100, 24, 24_000)]
+    {
+        let (memory, readers) = upload(partitions, Shape { objects, ..SCALED });
+        memory.make_far(SCALE);
+        let budget = Budget::new(readers[0].store.world.clone(), SCALED_OBJECT_BYTES, usize::MAX);
+
+        let began = Instant::now();
+        let downloads = readers.iter().map(async |reader| {
+            let (end, error) = read_from(&mut start_download(reader, &budget, false).await, Offset(0)).await;
+            assert_eq!(end.0, 4 * objects, "{error:?}");
+        });
+        join_all(downloads).await;
+
+        assert_eq!(memory.state.lock().calls as i64, i64::from(partitions) * (1 + objects));
+        assert!(began.elapsed().as_millis() <= millis_max, "{partitions} partitions: {:?}", began.elapsed());
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_download_that_nobody_reads_stays_within_the_budget_and_gives_it_back() {
+    let (memory, readers) = upload(1, SCALED);
+    let budget = Budget::new(readers[0].store.world.clone(), SCALED_OBJECT_BYTES, 0);
+
+    for _ in 0..2 {
+        let mut download = start_download(&readers[0], &budget, false).await;
+        memory.state.lock().sent_bytes = 0;
+        download.read(Offset(0)..Offset(400)).await.unwrap();
+        sleep(Duration::from_secs(60)).await;
+
+        // the object that was read, four shared ones, and one of the reserve
+        assert_eq!(memory.state.lock().sent_bytes.div_ceil(SCALED_OBJECT_BYTES), 6);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_download_ends_before_a_lost_object_and_its_retry_costs_one_request() {
+    let (memory, readers) = upload(1, SCALED);
+    let budget = Budget::new(readers[0].store.world.clone(), SCALED_OBJECT_BYTES, usize::MAX);
+    let key = ObjectName::Records(LeaderEpoch(0), 7).key(readers[0].id);
+    let whole = memory.state.lock().objects.remove(&key).unwrap();
+    let attempt = async |from, is_retry| {
+        sleep(Duration::from_secs(1)).await;
+        memory.state.lock().calls = 0;
+        read_from(&mut start_download(&readers[0], &budget, is_retry).await, Offset(from)).await
+    };
+
+    readers[0].head().await.unwrap();
+    memory.state.lock().faults.extend([Fault::Busy, Fault::Hang, Fault::Busy]);
+    assert!(matches!(attempt(0, false).await, (Offset(28), Some(BucketError::Missing(_)))));
+    assert!(matches!(attempt(28, true).await, (Offset(28), Some(BucketError::Missing(_)))));
+    assert_eq!(memory.state.lock().calls, 1);
+
+    let mut flipped = whole.to_vec();
+    flipped[100] ^= 1;
+    memory.state.lock().objects.insert(key.clone(), flipped.into());
+    assert!(matches!(attempt(0, false).await, (Offset(28), Some(BucketError::Damaged { .. }))));
+
+    memory.state.lock().objects.insert(key, whole);
+    assert!(matches!(attempt(28, true).await, (Offset(400), None)));
 }

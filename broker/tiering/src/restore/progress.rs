@@ -11,30 +11,16 @@ use klamm_settings::keys;
 use klamm_types::{Mono, Offset, Str, TopicIdPartition};
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
-use tokio::sync::Semaphore;
 
-const OBJECTS_IN_MEMORY: usize = 4;
 const NAMED_LOSSES_MAX: usize = 5;
 
 /// The state that the copies of a broker share.
+#[derive(Default)]
 pub(crate) struct Copying {
-    /// Copies have their own memory, so that they never delay the backup of new records.
-    pub memory: Semaphore,
     /// The time at which a server-side copy has last failed.
     pub refused_at: Mutex<Option<Mono>>,
     pub rate: Mutex<CopyRate>,
     remaining_bytes: Mutex<BTreeMap<TopicIdPartition, u64>>,
-}
-
-impl Default for Copying {
-    fn default() -> Self {
-        Self {
-            memory: Semaphore::new(OBJECTS_IN_MEMORY),
-            refused_at: Mutex::default(),
-            rate: Mutex::default(),
-            remaining_bytes: Mutex::default(),
-        }
-    }
 }
 
 /// `None` unless a restore of the partition is running.

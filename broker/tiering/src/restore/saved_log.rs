@@ -55,7 +55,7 @@ impl SavedLogs {
 
         let reader = broker.bucket().reader_of(Arc::clone(&self.source), id);
         let selection = reader.read(offsets, usize::MAX).await?;
-        reader.read_ahead(selection.next..mark.end, READ_AHEAD_BLOCKS / 4);
+        reader.read_ahead(selection.next..mark.end, READ_AHEAD_BLOCKS / 2);
 
         self.source.check_is_kept().await?;
         Ok(Some((selection.records, selection.next)))

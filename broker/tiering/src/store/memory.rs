@@ -32,8 +32,12 @@ pub struct State {
     pub objects: BTreeMap<String, Bytes>,
     /// One for each of the next calls.
     pub faults: VecDeque<Fault>,
-    /// All gets share it evenly.
+    /// All gets and puts share it evenly.
     pub bytes_per_second: Option<u32>,
+    /// The rate of each get and put.
+    pub request_bytes_per_second: Option<u32>,
+    /// Replaces [`ROUND_TRIP`].
+    pub round_trip: Option<Duration>,
     pub calls: usize,
     pub sent_bytes: usize,
 }
@@ -75,11 +79,37 @@ fn version(bytes: &Bytes) -> ObjectVersion {
 }
 
 impl Memory {
+    /// Gives each request 40 ms and 90 MB/s, for objects that are `scale` times smaller than real ones.
+    pub fn make_far(&self, scale: usize) {
+        let mut state = self.state.lock();
+        state.round_trip = Some(Duration::from_millis(40));
+        state.request_bytes_per_second = Some((90_000_000 / scale) as u32);
+    }
+
+    async fn transfer(&self, bytes: &Bytes) {
+        let (rate, request_rate) = {
+            let state = self.state.lock();
+            (state.bytes_per_second, state.request_bytes_per_second)
+        };
+        if let Some(rate) = request_rate {
+            sleep(Duration::from_secs(bytes.len() as u64) / rate).await;
+        }
+
+        for packet in bytes.chunks(PACKET_BYTES) {
+            if let Some(rate) = rate {
+                let _turn = self.wire.lock().await;
+                sleep(Duration::from_secs(packet.len() as u64) / rate).await;
+            }
+            self.state.lock().sent_bytes += packet.len();
+        }
+    }
+
     async fn call<T>(
         &self,
         work: impl FnOnce(&mut State) -> Result<T, ObjectError>,
     ) -> Result<T, ObjectError> {
-        sleep(ROUND_TRIP).await;
+        let round_trip = self.state.lock().round_trip;
+        sleep(round_trip.unwrap_or(ROUND_TRIP)).await;
         self.state.lock().calls += 1;
 
         let fault = self.state.lock().faults.pop_front();
@@ -106,27 +136,25 @@ impl Objects for Memory {
             let range = range.unwrap_or(0..size);
             let bytes = whole.slice(range.start.min(size) as usize..range.end.min(size) as usize);
 
-            let rate = self.state.lock().bytes_per_second;
-            for packet in bytes.chunks(PACKET_BYTES) {
-                if let Some(rate) = rate {
-                    let _turn = self.wire.lock().await;
-                    sleep(Duration::from_secs(packet.len() as u64) / rate).await;
-                }
-                self.state.lock().sent_bytes += packet.len();
-            }
+            self.transfer(&bytes).await;
             Ok(Object { bytes, size, version: version(&whole) })
         })
     }
 
     fn put<'a>(&'a self, key: &'a str, parts: Vec<Bytes>, when: When) -> ObjectFuture<'a, ObjectVersion> {
-        Box::pin(self.call(move |state| {
-            let present = state.objects.get(key).map(version).map_or(When::Absent, When::Unchanged);
-            if when != When::Always && when != present {
-                return Err(ObjectError::Conflict);
-            }
-            state.objects.insert(key.to_owned(), parts.concat().into());
-            Ok(version(&state.objects[key]))
-        }))
+        let bytes = Bytes::from(parts.concat());
+        Box::pin(async move {
+            self.transfer(&bytes).await;
+            self.call(move |state| {
+                let present = state.objects.get(key).map(version).map_or(When::Absent, When::Unchanged);
+                if when != When::Always && when != present {
+                    return Err(ObjectError::Conflict);
+                }
+                state.objects.insert(key.to_owned(), bytes);
+                Ok(version(&state.objects[key]))
+            })
+            .await
+        })
     }
 
     fn list<'a>(&'a self, folder: &'a str) -> ObjectFuture<'a, Vec<ListedObject>> {

@@ -75,3 +75,15 @@ async fn gets_that_share_a_slow_link_waste_none_of_it() {
         }
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn quick_calls_give_one_that_hangs_no_more_time() {
+    let (memory, store) = open();
+    memory.state.lock().objects.insert("a".to_owned(), vec![0; 4 << 20].into());
+    memory.state.lock().faults.extend([Fault::Hang; 16]);
+
+    let began = tokio::time::Instant::now();
+    let results = join_all((0..64).map(|_| store.get("a", Some(0..4 << 20)))).await;
+    assert!(results.iter().all(Result::is_ok));
+    assert_eq!(began.elapsed().as_secs(), 14);
+}

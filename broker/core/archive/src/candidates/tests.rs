@@ -70,3 +70,19 @@ fn a_lost_head_is_rebuilt_without_the_objects_of_later_leaders() {
     candidates.objects = Some(vec![extent(0, 0..10), extent(2, 10..20), extent(1, 10..20)]);
     check(&candidates, MARK, Ok(&[extent(0, 0..10), extent(1, 10..20)]));
 }
+
+#[test]
+fn the_objects_behind_a_failed_upload_do_not_hide_the_log() {
+    let covered = |runs: &[Range<i64>]| {
+        let objects = runs.iter().cloned().flatten().map(|offset| extent(0, offset..offset + 1)).collect();
+        let candidates =
+            Candidates { changes: Some(Changes::default()), objects: Some(objects), ..Candidates::default() };
+        let head = candidates.latest(&[]).unwrap().unwrap();
+        (head.covered().start.0..head.end.0, head.is_complete())
+    };
+
+    assert_eq!(covered(&[0..100, 101..104, 106..120]), (0..100, true));
+    assert_eq!(covered(&[0..100, 101..140]), (101..140, false));
+    assert_eq!(covered(&[0..100, 101..140, 141..143]), (101..140, false));
+    assert_eq!(covered(&[0..2, 3..10]), (3..10, false));
+}

@@ -18,7 +18,7 @@ fn a_repair_replaces_only_what_it_must() {
         agenda.plan_repair(Offset(lost.start)..Offset(lost.end), &log);
         while agenda.rewritten.is_empty() {
             let Range { start, end } = agenda.rewrite_range(&head, &log);
-            agenda.add_rewritten(Extent { object, start, end, ..head.extents[0] }, has_gaps);
+            agenda.add_rewritten(&[(Extent { object, start, end, ..head.extents[0] }, has_gaps)]);
         }
         head.replace(agenda.rewrite_range(&head, &log).start, &agenda.rewritten, &epochs);
 

@@ -26,7 +26,7 @@ pub async fn add_archived(
         wanted.extend(read.archived.clone().map(|range| (slot, range)));
     }
     // more partitions would push each other's blocks out of the cache; they get their turn when these have had theirs
-    wanted.truncate(READ_AHEAD_BLOCKS);
+    wanted.truncate(READ_AHEAD_BLOCKS / 2);
     let ahead = READ_AHEAD_BLOCKS / wanted.len().max(1);
     let mut reads = FuturesUnordered::new();
     for (slot, range) in wanted {
