@@ -10,6 +10,7 @@ mod early_fencing;
 mod full_disk;
 mod health;
 mod isolation;
+mod large_uploads;
 mod last_flush;
 mod last_point;
 mod late_partitions;

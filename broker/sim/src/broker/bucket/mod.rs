@@ -82,6 +82,11 @@ impl Buckets {
         Self { round_ms: 3000, ..self }
     }
 
+    #[cfg(test)]
+    pub(super) fn with_object_bytes(self, object_bytes: u64) -> Self {
+        Self { object_bytes, ..self }
+    }
+
     /// New records stay in the journal for the whole script.
     #[cfg(test)]
     pub(super) fn with_long_journal(self) -> Self {

@@ -27,8 +27,14 @@ struct State {
     is_read_only: bool,
     /// The endings of the keys whose puts fail.
     refused: &'static [&'static str],
+    /// The puts of objects with this text fail.
+    refused_text: Option<&'static str>,
     down_until: Duration,
+    /// Each call takes this much longer.
+    distance: Duration,
     calls: u64,
+    /// The puts into the folders of partitions, with the times at which they began.
+    partition_puts: Vec<(String, Duration)>,
 }
 
 /// Cheap to clone.
@@ -142,9 +148,7 @@ impl Store {
     #[cfg(test)]
     pub fn objects_with(&self, text: &str) -> Vec<String> {
         let mut contents = self.contents();
-        contents.retain(|key, bytes| {
-            key.ends_with(".records") && bytes.windows(text.len()).any(|part| part == text.as_bytes())
-        });
+        contents.retain(|key, bytes| key.ends_with(".records") && contains(bytes, text));
         contents.into_keys().collect()
     }
 
@@ -193,6 +197,24 @@ impl Store {
     #[cfg(test)]
     pub fn refuse(&self, endings: &'static [&'static str]) {
         self.state.lock().refused = endings;
+    }
+
+    #[cfg(test)]
+    pub fn refuse_text(&self, text: Option<&'static str>) {
+        self.state.lock().refused_text = text;
+    }
+
+    #[cfg(test)]
+    pub fn set_distance(&self, distance: Duration) {
+        self.state.lock().distance = distance;
+    }
+
+    /// The times of the puts for partitions, up to the last one of records.
+    #[cfg(test)]
+    pub fn uploads(&self) -> Vec<Duration> {
+        let puts = &self.state.lock().partition_puts;
+        let count = puts.iter().rposition(|(key, _)| key.ends_with(".records")).map_or(0, |last| last + 1);
+        puts[..count].iter().map(|(_, began)| *began).collect()
     }
 
     #[cfg(test)]
@@ -272,6 +294,10 @@ impl Store {
     }
 }
 
+fn contains(bytes: &[u8], text: &str) -> bool {
+    bytes.windows(text.len()).any(|part| part == text.as_bytes())
+}
+
 /// The line of the trace for an object that decides about deletions.
 fn describe(key: &str, bytes: &Bytes) -> Option<String> {
     let version =
@@ -312,7 +338,8 @@ impl Client {
     ) -> ObjectFuture<'_, T> {
         Box::pin(async move {
             let store = self.store.clone();
-            self.world.sleep(store.millis(1..40)).await;
+            let distance = store.state.lock().distance;
+            self.world.sleep(store.millis(1..40) + distance).await;
             let fault = store.draw_fault();
             match fault {
                 None => {
@@ -356,8 +383,14 @@ impl Objects for Client {
 
     fn put<'a>(&'a self, key: &'a str, parts: Vec<Bytes>, when: When) -> ObjectFuture<'a, ObjectVersion> {
         let (key, bytes) = (key.to_owned(), Bytes::from(parts.concat()));
+        if key.starts_with(names::TOPICS) {
+            let now = self.store.simulation.elapsed();
+            self.store.state.lock().partition_puts.push((key.clone(), now));
+        }
+
         self.call(move |store| {
-            if store.state.lock().refused.iter().any(|ending| key.ends_with(ending)) {
+            let has_refused_text = store.state.lock().refused_text.is_some_and(|text| contains(&bytes, text));
+            if has_refused_text || store.state.lock().refused.iter().any(|ending| key.ends_with(ending)) {
                 return Err(ObjectError::Unavailable("the simulated store is full".to_owned()));
             }
             let holds = match when {
