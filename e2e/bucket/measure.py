@@ -1,6 +1,10 @@
-"""Measures the aims of the bucket with three brokers and SeaweedFS on this machine: `cargo xtask bench bucket`."""
+"""Measures the aims of the bucket on this machine: `cargo xtask bench bucket`.
+
+The part `shapes` has one broker and a store 40 ms away, and the part `cluster` three brokers and SeaweedFS.
+"""
 
 import argparse
+import itertools
 import json
 import resource
 import shutil
@@ -20,6 +24,7 @@ from confluent_kafka.admin import OffsetSpec
 from harness.klamm import Cluster
 from harness.processes import RUNNING, eventually, http
 from harness.servers import Seaweed
+from shapes import measure_shape
 
 VALUE = bytes(range(256)) * 4
 MIB = 1 << 20
@@ -148,14 +153,26 @@ def measure(folder: Path, seconds: int, mib: int) -> Iterator[dict[str, object]]
     yield {"1,000 restored partitions read, s": restore(folder, store)}
 
 
+def measure_parts(folder: Path, options: argparse.Namespace) -> Iterator[dict[str, object]]:
+    if options.only != "cluster":
+        for partitions, mib in itertools.product(options.partitions, options.shape_mib):
+            yield from measure_shape(folder, partitions, mib, options.scale)
+    if options.only != "shapes":
+        yield from measure(folder, options.seconds, options.mib)
+
+
 if __name__ == "__main__":
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--seconds", type=int, default=60)
     parser.add_argument("--mib", type=int, default=10_240)
+    parser.add_argument("--only", choices=["shapes", "cluster"])
+    parser.add_argument("--partitions", type=int, nargs="+", default=[1, 32], help="of the shapes")
+    parser.add_argument("--shape-mib", type=int, nargs="+", default=[400, 2400], help="the store keeps twice as much")
+    parser.add_argument("--scale", type=int, default=1, help="divides the shapes' objects and rates, for slow CPUs")
     options = parser.parse_args()
     with tempfile.TemporaryDirectory() as work:
         try:
-            for figures in measure(Path(work), options.seconds, options.mib):
+            for figures in measure_parts(Path(work), options):
                 print(json.dumps(figures), flush=True)
         finally:
             for process in RUNNING:

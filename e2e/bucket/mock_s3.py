@@ -105,7 +105,7 @@ class Handler(BaseHTTPRequestHandler):
     def do_GET(self) -> None:
         url = urlsplit(self.path)
         query = dict(parse_qsl(url.query))
-        key = query.get("prefix", unquote(url.path).removeprefix("/acme/"))
+        key = query.get("prefix", unquote(url.path).split("/", 2)[-1])
         request = Request("LIST" if "list-type" in query else self.command, key, self.headers)
 
         length = int(self.headers.get("Content-Length", 0))
