@@ -12,6 +12,8 @@ mod bucket;
 mod cluster;
 #[path = "command_line/copies.rs"]
 mod copies;
+#[path = "command_line/csv.rs"]
+mod csv;
 #[path = "command_line/filters.rs"]
 mod filters;
 #[path = "command_line/incidents.rs"]
@@ -40,10 +42,14 @@ mod up_connectors;
 mod up_console_worker;
 #[path = "command_line/up_failures.rs"]
 mod up_failures;
+#[path = "command_line/up_files.rs"]
+mod up_files;
 #[path = "command_line/up_pending_worker.rs"]
 mod up_pending_worker;
 #[path = "command_line/up_pools.rs"]
 mod up_pools;
+#[path = "command_line/up_status.rs"]
+mod up_status;
 #[path = "command_line/up_supervisor.rs"]
 mod up_supervisor;
 

@@ -15,8 +15,8 @@ pub const HEADERS: [&str; 3] = ["SETTING", "VALUE", "SOURCE"];
 
 #[derive(Args)]
 pub struct Changes {
-    /// Setting to change; can be given several times
-    #[arg(long, short = 'c', visible_alias = "config", value_name = "NAME=VALUE", value_parser = parse_pair)]
+    /// Setting to change, such as retention.ms=7d; can be given several times
+    #[arg(long, short = 'c', visible_alias = "config", value_name = "NAME=VALUE", value_parser = parse_setting)]
     set: Vec<(String, String)>,
     /// File of settings to change, for those with a password
     #[arg(long, alias = "add-config-file", value_name = "FILE")]
@@ -29,6 +29,13 @@ pub struct Changes {
 pub fn parse_pair(text: &str) -> Result<(String, String), &'static str> {
     let (name, value) = text.split_once('=').ok_or("the form is NAME=VALUE")?;
     Ok((name.trim().to_owned(), value.trim().to_owned()))
+}
+
+/// Like [`parse_pair`]. A setting in milliseconds also takes a duration such as `7d`.
+pub fn parse_setting(text: &str) -> Result<(String, String), &'static str> {
+    let (name, value) = parse_pair(text)?;
+    let value = crate::duration::in_setting(&name, value);
+    Ok((name, value))
 }
 
 impl Changes {

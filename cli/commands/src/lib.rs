@@ -17,6 +17,7 @@ mod console;
 mod consume;
 mod doctor;
 mod down;
+mod duration;
 mod groups;
 mod input;
 mod local;
@@ -24,6 +25,7 @@ mod login;
 mod migrate;
 mod optimisation;
 mod output;
+mod pipe;
 mod place;
 mod plan;
 mod produce;
@@ -67,6 +69,10 @@ enum Command {
     SampleData(up::sample::Arguments),
     /// Stop the cluster that `klamm up` started, or one of its brokers
     Down(down::Arguments),
+    /// Show what runs in the cluster of `klamm up`, and where
+    Status(up::status::Arguments),
+    /// Print or follow the logs of the cluster of `klamm up`
+    Logs(up::logs::Arguments),
     /// Show what a changed Cluster will restart and move on Kubernetes, and whether changed Schemas are compatible
     Plan(plan::Arguments),
     /// Print the partitions for `klamm plan`, inside a broker's pod
@@ -101,7 +107,7 @@ enum Command {
     Logout(login::Arguments),
     /// List, show, register, check, compare and import the schemas of records
     Schemas(schemas::Arguments),
-    /// Send each line of standard input as a record
+    /// Send each line of standard input, or each row of CSV, as a record
     Produce(produce::Arguments),
     /// Print the records of topics
     Consume(Box<consume::Arguments>),
@@ -117,7 +123,7 @@ enum Command {
     Bench(bench::Arguments),
     /// Collect a bug report without records and secrets
     Report(report::Arguments),
-    /// Run a worker of Kafka Connect, and show its tasks
+    /// Run a worker of Kafka Connect, and show and control connectors
     Connect(connect::Arguments),
     /// Serve web pages about a cluster: brokers, topics, records, groups, schemas, connectors and permissions
     Console(console::Arguments),
@@ -128,6 +134,20 @@ enum Command {
     CompleteNames { words: Vec<String> },
 }
 
+impl Command {
+    /// What a person at a terminal reads if the command has shown nothing for a while.
+    fn waiting_hint(&self) -> &'static str {
+        match self {
+            Self::Consume(arguments) => arguments.waiting_hint(),
+            Self::Produce(_) => "sending the records of standard input until it ends",
+            Self::Logs(_) => "waiting for new lines; Ctrl-C ends it",
+            Self::Down(_) => "waiting for the processes to stop",
+            Self::Up(_) | Self::Run(_) => "waiting for the cluster",
+            _ => "waiting for an answer; Ctrl-C ends it",
+        }
+    }
+}
+
 /// Ends the program with the exit code of another one, which has already explained itself.
 #[derive(Debug, thiserror::Error)]
 #[error("exit code {0}")]
@@ -136,6 +156,7 @@ struct Exit(i32);
 /// Runs the command in the arguments of this process.
 pub fn main() -> ExitCode {
     let arguments = Arguments::parse_from(spellings::translate(std::env::args_os().collect()));
+    output::break_silence(arguments.command.waiting_hint());
     match complete(run(arguments.command)) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) if error.is::<output::Closed>() => ExitCode::SUCCESS,
@@ -172,6 +193,8 @@ async fn run(command: Command) -> anyhow::Result<()> {
         Command::Supervise(arguments) => local::supervise::run(arguments).await,
         Command::SampleData(arguments) => up::sample::run(arguments).await,
         Command::Down(arguments) => down::run(&arguments).await,
+        Command::Status(arguments) => up::status::run(&arguments).await,
+        Command::Logs(arguments) => up::logs::run(&arguments).await,
         Command::Plan(arguments) => plan::run(&arguments).await,
         Command::ReadRegistry(arguments) => plan::schemas::read_registry(arguments).await,
         Command::Placement(arguments) => plan::placement::run(arguments).await,

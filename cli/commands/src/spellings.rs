@@ -88,7 +88,9 @@ pub fn translate(mut arguments: Vec<OsString>) -> Vec<OsString> {
 fn prefer_worker_file(arguments: &mut [OsString]) {
     if let [_, command, word, ..] = arguments
         && *command == "connect"
-        && let Some(name) = ["list", "pause", "resume", "restart"].into_iter().find(|name| *word == **name)
+        && let Some(name) = ["list", "pause", "resume", "restart", "stop", "delete", "offsets"]
+            .into_iter()
+            .find(|name| *word == **name)
         && std::fs::metadata(name).is_ok_and(|file| file.is_file() && file.len() > 0)
     {
         *word = format!("./{name}").into();

@@ -18,7 +18,7 @@ pub struct Arguments {
     /// Record only this topic
     topic: Option<String>,
     /// Duration of the recording
-    #[arg(long, default_value_t = 10, value_parser = value_parser!(u64).range(1..=TraceQuery::SECONDS_MAX))]
+    #[arg(long, default_value_t = 10, value_parser = crate::duration::seconds_in(1..=TraceQuery::SECONDS_MAX))]
     seconds: u64,
     /// Number of batches to show
     #[arg(long, default_value_t = 20, value_name = "COUNT", value_parser = value_parser!(u64).range(1..=TraceQuery::SLOWEST_MAX))]

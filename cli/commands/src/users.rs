@@ -69,6 +69,11 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<()> {
                 Mechanism::ScramSha512 => scram::Mechanism::Sha512,
             };
             cluster.set_password(&user, mechanism, &password).await?;
+            let name = mechanism.name();
+            output::progress(format_args!(
+                "user {user} has the new password, and logs in with sasl.mechanism={name}"
+            ));
+
             let random = given.is_none().then_some(password);
             match arguments.output {
                 Format::Json => output::json(&json!({"user": user, "password": random})),
@@ -79,10 +84,11 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<()> {
             let found = cluster.users().await?.into_iter().find(|one| *one.name == *user);
             let Some(found) = found else { bail!("there is no user {user}") };
             cluster.delete_user(&found).await?;
-            match arguments.output {
-                Format::Json => output::json(&json!({"user": user, "deleted": true})),
-                Format::Table => Ok(()),
-            }
+            output::done(
+                arguments.output,
+                format_args!("user {user} deleted"),
+                &json!({"user": user, "deleted": true}),
+            )
         }
     }
 }

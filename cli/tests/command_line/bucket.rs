@@ -60,7 +60,7 @@ fn a_connector_fills_a_table_without_java() {
 }
 
 #[test]
-fn tables_get_their_own_worker_if_a_connector_needs_java() {
+fn a_table_runs_beside_a_connector_that_needs_java() {
     let home = Home::start_with("two-workers", " --no-registry");
     home.extend(&[TABLE, &connector("com.example.Source")]);
     let pairs = std::iter::repeat_with(|| (unused_port().unwrap(), unused_port().unwrap()));
@@ -68,7 +68,7 @@ fn tables_get_their_own_worker_if_a_connector_needs_java() {
     let up = format!("{UP} --no-registry --connect-port {first}");
     let output = home.command(&up).env("JAVA_HOME", &home.path).output().unwrap();
     let (ready, notes) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
-    assert!(ready.contains(&format!("Its worker for tables is at http://localhost:{port}\n")), "{output:?}");
+    assert!(ready.contains(&format!("Its Connect worker is at http://localhost:{port}\n")), "{output:?}");
     assert!(notes.contains("needs Java 17") && notes.contains(".klamm/small/tables/sales"), "{notes}");
     assert!(
         home.succeed(&format!("connect status --url http://localhost:{port}"), b"")

@@ -31,10 +31,10 @@ fn a_filter_reads_json_schemas_and_numbers() {
     );
     home.succeed("produce lines --schema", b"{\"id\":9007199254740992}\n{\"id\":9007199254740993}\n");
     home.succeed(
-        "produce lines -H a.b=1",
+        "produce lines -H a.b=1 --raw",
         b"{\"id\":9007199254740993}\n{\"id\":null}\n{}\n\0\0\0\0\x63x\n{\"id\":\n",
     );
-    home.succeed("produce lines --whole", &7_i64.to_be_bytes());
+    home.succeed("produce lines --whole --raw", &7_i64.to_be_bytes());
 
     let offsets =
         |options: &str, filter: &str| home.filtered(&format!("lines --to-end -F %o,{options}"), filter);

@@ -5,12 +5,14 @@ use super::{
     admin::column,
     records::{numbers, sorted},
     up::wait_for,
+    up_changes::has,
 };
 use klamm_protocol::{LeaveGroupRequest, leave_group_request::MemberIdentity};
 use serde_json::Value;
 use std::{
     fs::File,
-    process::{Child, Command},
+    io::Read,
+    process::{Child, Command, Stdio},
     time::Duration,
 };
 
@@ -27,11 +29,14 @@ fn signal(name: &str, pid: &str) {
     assert!(Command::new("sh").args(["-c", "kill -$0 $1", name, pid]).status().unwrap().success());
 }
 
-/// Starts a member whose output nobody reads, and returns when it has committed some records.
-fn start_member(home: &Home) -> Child {
-    let member = home.command("consume jobs -g g --to-end").spawn().unwrap();
+/// Starts a member of whose output only the first `bytes` are read. Returns them when it has committed a record.
+fn start_member(home: &Home, bytes: usize) -> (Child, String) {
+    let mut member = home.command("consume jobs -g g --to-end").spawn().unwrap();
+    let mut taken = vec![0; bytes];
+    member.stdout.as_mut().unwrap().read_exact(&mut taken).unwrap();
+
     wait_for("a commit", || committed(home) > 0);
-    member
+    (member, String::from_utf8(taken).unwrap())
 }
 
 #[test]
@@ -40,7 +45,7 @@ fn a_member_with_a_full_pipe_hands_over_a_partition_and_no_record_is_repeated() 
     home.succeed("topics create jobs -p 2", b"");
     let lines = numbers(0..8000, |n| format!("{n}:{n:060}"));
     home.succeed("produce jobs -k :", lines.as_bytes());
-    let slow = start_member(&home);
+    let (slow, taken) = start_member(&home, 61);
     let before = column(&rows(&home, "members").into(), "member");
 
     let quick = home.succeed("consume jobs -g g --to-end", b"");
@@ -48,7 +53,7 @@ fn a_member_with_a_full_pipe_hands_over_a_partition_and_no_record_is_repeated() 
 
     let slow = slow.wait_with_output().unwrap();
     assert!(slow.status.success() && slow.stderr.is_empty() && !quick.is_empty(), "{:?}", slow.status);
-    let both = String::from_utf8(slow.stdout).unwrap() + &quick;
+    let both = taken + str::from_utf8(&slow.stdout).unwrap() + &quick;
     assert!(sorted(&both) == sorted(&numbers(0..8000, |n| format!("{n:060}"))), "{}", both.lines().count());
 }
 
@@ -58,7 +63,7 @@ async fn a_removed_member_says_so_and_completes_its_long_record() {
     home.succeed("topics create jobs -p 1", b"");
     let lines = numbers(0..30, |n| format!("{n:020000}"));
     home.succeed("produce jobs", lines.as_bytes());
-    let member = start_member(&home);
+    let (member, taken) = start_member(&home, 20_001);
 
     let id = rows(&home, "members")[0]["member"].clone();
     let members = vec![MemberIdentity { member_id: id.as_str().unwrap().into(), ..Default::default() }];
@@ -71,29 +76,57 @@ async fn a_removed_member_says_so_and_completes_its_long_record() {
         String::from_utf8_lossy(&output.stderr),
         "klamm: group g has removed this member; joining again\n"
     );
-    assert!(output.status.success() && output.stdout == lines.as_bytes(), "{} bytes", output.stdout.len());
+    assert!(
+        output.status.success() && output.stdout == lines.as_bytes()[taken.len()..],
+        "{} bytes",
+        output.stdout.len()
+    );
     assert_eq!(committed(&home), 30);
 }
 
 #[test]
-fn a_signal_ends_a_member_with_a_full_pipe_after_its_last_written_record() {
+#[cfg(target_os = "linux")]
+fn a_signal_ends_a_member_with_a_full_pipe_after_its_last_taken_record() {
     let home = Home::start("slow-signal");
     home.succeed("topics create jobs -p 1", b"");
     let lines = numbers(0..5000, |n| format!("{n:060}"));
     home.succeed("produce jobs", lines.as_bytes());
-    let mut member = start_member(&home);
+    let (mut member, taken) = start_member(&home, 3 * 61);
 
     signal("TERM", &member.id().to_string());
     wait_for("the exit", || member.try_wait().unwrap().is_some());
-    let first = String::from_utf8(member.wait_with_output().unwrap().stdout).unwrap();
-    assert!(first.len() < lines.len() && first + &home.succeed("consume jobs -g g --to-end", b"") == lines);
+    has(&String::from_utf8(member.wait_with_output().unwrap().stderr).unwrap(), "which will be repeated");
+    assert!(taken + &home.succeed("consume jobs -g g --to-end", b"") == lines);
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn a_member_commits_nothing_that_the_reader_of_its_pipe_has_left() {
+    let home = Home::start("closed-pipe");
+    home.succeed("topics create jobs -p 1", b"");
+    home.succeed("produce jobs", numbers(0..50, |n| format!("{n:09}")).as_bytes());
+
+    let mut member = home.command("consume jobs -g g --to-end -o json").spawn().unwrap();
+    let producer =
+        home.command("produce misspelt --json").stdin(member.stdout.take().unwrap()).output().unwrap();
+    has(&String::from_utf8_lossy(&producer.stderr), "topic misspelt does not exist");
+    assert!(member.wait().unwrap().success());
+    assert_eq!(committed(&home), 0);
+
+    // The third record is taken only in part.
+    let (mut member, _) = start_member(&home, 25);
+    drop(member.stdout.take());
+    assert!(member.wait().unwrap().success());
+    assert_eq!(committed(&home), 2);
 }
 
 #[test]
 fn a_member_goes_on_after_an_outage_of_all_brokers() {
     let home = Home::start("member-outage");
     home.succeed("produce lines --partition 0", b"before\n");
-    let member = home.command("consume lines -g g --from-beginning --max 2 --timeout 120").spawn().unwrap();
+    let mut member =
+        home.command("consume lines -g g --from-beginning --max 2 --timeout 120").spawn().unwrap();
+    member.stdout.as_mut().unwrap().read_exact(&mut [0; b"before\n".len()]).unwrap();
     wait_for("a commit", || committed(&home) == 1);
 
     // The member looks its topics up every 5 s, and the outage must include one lookup.
@@ -103,7 +136,7 @@ fn a_member_goes_on_after_an_outage_of_all_brokers() {
     home.succeed("produce lines --partition 0", b"after\n");
 
     let output = member.wait_with_output().unwrap();
-    assert!(output.status.success() && output.stdout == b"before\nafter\n", "{output:?}");
+    assert!(output.status.success() && output.stdout == b"after\n", "{output:?}");
 }
 
 #[test]
@@ -115,7 +148,8 @@ fn a_member_waits_for_a_frozen_broker_until_a_second_signal() {
 
     let errors = |name: &str| std::fs::read_to_string(home.path.join(name)).unwrap();
     let start = |topic: &str| {
-        let mut command = home.command(&format!("consume {topic} -g g -f --rate 100 --timeout 600"));
+        let mut command = home.command(&format!("consume {topic} -g g -f --rate 100 --timeout 10m"));
+        command.stdout(Stdio::null());
         command.stderr(File::create(home.path.join(topic)).unwrap()).spawn().unwrap()
     };
     let mut idle = start("lines");

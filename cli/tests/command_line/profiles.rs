@@ -60,7 +60,7 @@ fn a_user_works_through_a_profile() {
 
     let deleted = home.json("acls --remove --principal User:ann --operation write --force --profile admin");
     assert_eq!(column(&deleted, "operation"), json!(["Write"]));
-    assert!(home.fail("produce lines --profile ann", b"x\n").contains("TOPIC_AUTHORIZATION_FAILED"));
+    assert!(home.fail("produce lines --raw --profile ann", b"x\n").contains("TOPIC_AUTHORIZATION_FAILED"));
     assert_eq!(home.run("acls delete --profile admin", b"").status.code(), Some(2), "it would delete all");
 
     home.succeed("users set kit --password-file - --profile admin", br#"a"b\c"#);

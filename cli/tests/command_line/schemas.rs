@@ -75,7 +75,7 @@ fn a_schema_evolves_and_its_records_are_json() {
     let error = home.fail("produce lines --schema", b"{\"id\":2,\"note\":\"x\"}\n{\"id\":\"3\"}\n");
     assert!(error.contains("after 1 record") && error.contains("line 2: field id"), "{error}");
     // Text, an id that is not registered, and a payload that does not decode.
-    home.succeed("produce lines", b"text\n\0\0\0\0\x09\x02\n\0\0\0\0\x01\x02\x02\n");
+    home.succeed("produce lines --raw", b"text\n\0\0\0\0\x09\x02\n\0\0\0\0\x01\x02\x02\n");
     let others = "text\n\0\0\0\0\x09\x02\n\0\0\0\0\x01\x02\x02\n";
     let expected = format!("{{\"id\":1}}\n{{\"id\":2,\"note\":\"x\"}}\n{others}");
     assert_eq!(home.succeed("consume lines -f --max 5", b""), expected);

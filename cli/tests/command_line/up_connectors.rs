@@ -19,11 +19,9 @@ fn connectors_that_wait_are_named_and_are_no_error() {
     let url = format!("jdbc:mysql://127.0.0.1:{}/x", unused_port().unwrap());
     let database = format!("class: JdbcSinkConnector, config: {{topics: lines, connection.url: '{url}'}}");
     let sink = "class: FileStreamSink, config: {topics: missing}";
-    let secret = "secretConfig: [{key: x, secretKeyRef: {name: a, key: b}}]";
     let connectors = [
         resource("Connector", "database", &database),
         resource("Connector", "later", sink),
-        resource("Connector", "secret", &format!("{sink}, {secret}")),
         reader("Running", "1"),
     ];
 
@@ -32,7 +30,6 @@ fn connectors_that_wait_are_named_and_are_no_error() {
         has(&notes, &format!("Connector {name} waits: "));
     }
     has(&notes, "cannot connect to 127.0.0.1");
-    has(&notes, "spec.secretConfig needs Kubernetes");
 
     let failing =
         resource("Connector", "failing", "class: FileStreamSink, config: {topics: lines, file: no/out}");
@@ -52,7 +49,7 @@ fn another_file_removes_no_connector() {
 
     let listed = home.json(&format!("connect list --url 127.0.0.1:{port}"));
     assert_eq!([&listed[0]["connector"], &listed[0]["state"]], ["reader", "PAUSED"]);
-    has(&home.fail("connect delete reader", b""), "delete is neither a command nor a file");
+    has(&home.fail("connect create reader", b""), "create is neither a command nor a file");
 
     let connect = |words: &str| format!("connect {words} --url 127.0.0.1:{port}");
     for (verb, state) in [("resume", "RUNNING"), ("pause", "PAUSED")] {
@@ -60,7 +57,7 @@ fn another_file_removes_no_connector() {
         assert_eq!(home.json(&connect("list"))[0]["state"], state);
     }
     has(&home.succeed(&connect("restart reader"), b""), "restart of connector reader requested");
-    has(&home.fail(&connect("pause writer"), b""), "this worker has no connector writer");
+    has(&home.fail(&connect("pause writer"), b""), "there is no connector writer");
     home.succeed("down", b"");
     home.up(&format!(" -f other.yaml --no-registry --connect-port {port}"), "", 0);
     assert_eq!(rest(port, "GET /connectors", ""), json!(["reader"]));

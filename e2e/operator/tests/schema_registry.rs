@@ -32,7 +32,7 @@ fn a_user_registers_the_schemas_of_its_topic() -> Result<()> {
         user.klamm("produce payments --schema", "7\n").await?;
         let subjects = user.klamm("schemas list", "").await?;
         ensure!(subjects.contains("payments-value"), "{subjects}");
-        let refused = user.klamm("produce payments", "paid\n").await;
+        let refused = user.klamm("produce payments --raw", "paid\n").await;
         ensure!(
             refused.as_ref().is_err_and(|error| error.to_string().contains("INVALID_RECORD")),
             "{refused:?}"

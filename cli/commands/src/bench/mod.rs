@@ -50,7 +50,7 @@ pub struct Arguments {
     #[arg(long, alias = "replication-factor", value_name = "COUNT", value_parser = value_parser!(i16).range(1..))]
     replicas: Option<i16>,
     /// Longest time for which a run writes
-    #[arg(long, default_value_t = 2, value_parser = value_parser!(u64).range(1..=600))]
+    #[arg(long, default_value_t = 2, value_parser = crate::duration::seconds_in(1..=600))]
     seconds: u64,
     /// Most records that a run writes, in MiB [default: 256, or less if the disks are small]
     #[arg(long, value_name = "MIB", value_parser = value_parser!(u64).range(1..=1 << 20))]

@@ -1,7 +1,7 @@
 //! `klamm cluster`.
 
 mod can_restart;
-mod health;
+pub mod health;
 mod moves;
 mod nodes;
 mod progress;

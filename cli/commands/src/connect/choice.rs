@@ -77,13 +77,13 @@ pub async fn choose(
     Ok(Choice { kind, reason, report, is_accepted: output.status.success() })
 }
 
-/// Returns true if these files need Kafka's worker. The first is that of the worker. With `keeps_java`, so does
-/// a connector that has run there with Debezium.
-pub async fn needs_java(paths: &[PathBuf], keeps_java: bool) -> bool {
+/// Returns true if these files need Kafka's worker. The first is that of the worker. So does a connector that has run
+/// there with Debezium.
+pub async fn needs_java(paths: &[PathBuf]) -> bool {
     let files = paths.split_first().and_then(|(worker, connectors)| Files::read(worker, connectors).ok());
 
     files.is_some_and(|files| debezium::needs_own_default(&files))
-        || check(paths, keeps_java, false).await.is_ok_and(|output| output.status.code() == Some(NEEDS_JAVA))
+        || check(paths, true, false).await.is_ok_and(|output| output.status.code() == Some(NEEDS_JAVA))
 }
 
 async fn check(paths: &[PathBuf], keeps_java: bool, reads_topics: bool) -> std::io::Result<Output> {

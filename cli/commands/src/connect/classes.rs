@@ -1,7 +1,7 @@
 //! Finds the classes that Java's worker would lack, without starting it.
 
 use super::{jars, settings::Files};
-use klamm_connect_core::{Problem, Settings, common, file::File};
+use klamm_connect_core::{Problem, Properties, Settings, common};
 use std::{
     fs,
     io::{self, Read, Seek, SeekFrom},
@@ -14,7 +14,7 @@ const FOLDER_DEPTH: usize = 8;
 /// Adds a problem for each class that is neither Kafka's, nor installed, nor about to be downloaded. A jar can name
 /// further jars, which the search misses. So it only warns before a start, where the worker itself decides.
 pub fn report_missing(files: &mut Files, is_downloaded: impl Fn(&str) -> bool, only_check: bool) {
-    let places = own_places(&files.worker);
+    let places = own_places(&files.worker.settings.0);
 
     for file in files.connectors.iter_mut().chain([&mut files.worker]) {
         for key in class_keys(&file.settings) {
@@ -64,12 +64,17 @@ fn may_be_built_in(key: &str, class: &str) -> bool {
 }
 
 /// The files and folders in which the worker finds classes of the user.
-pub fn own_places(worker: &File) -> Vec<PathBuf> {
-    let plugins = worker.settings.0.get(PLUGIN_PATH).into_iter().flat_map(|list| list.split(','));
+pub fn own_places(worker: &Properties) -> Vec<PathBuf> {
+    let plugins = worker.get(PLUGIN_PATH).into_iter().flat_map(|list| list.split(','));
     let class_path = std::env::var("CLASSPATH").unwrap_or_default();
     let places = plugins.chain(class_path.split(':')).map(str::trim).filter(|place| !place.is_empty());
 
     places.map(|place| Path::new(".").join(place.trim_end_matches('*'))).chain(jars::installed()).collect()
+}
+
+/// Returns true if the user has installed this class for a Java worker with these settings.
+pub fn has_plugin(worker: &Properties, class: &str) -> bool {
+    may_be_installed(&own_places(worker), class)
 }
 
 pub fn may_be_installed(places: &[PathBuf], class: &str) -> bool {

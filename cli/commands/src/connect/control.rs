@@ -1,15 +1,15 @@
-//! `klamm connect pause`, `resume`, `restart` and `accept`.
+//! `klamm connect pause`, `resume`, `stop`, `delete`, `restart` and `accept`.
 
-use super::{Query, client};
+use super::Query;
 use crate::output;
-use anyhow::{anyhow, bail, ensure};
+use anyhow::{bail, ensure};
 use clap::Args;
-use klamm_connect_client::{AcceptRequest, Client, Error, Status, Target, optional};
+use klamm_connect_client::{AcceptRequest, Client, Status, Target, optional};
 use serde_json::json;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
-const POLL_INTERVAL: Duration = Duration::from_millis(200);
+pub const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 #[derive(Args)]
 #[group(id = "connector")]
@@ -48,14 +48,30 @@ pub async fn resume(arguments: &Arguments) -> anyhow::Result<()> {
     set_target(arguments, Target::Running, "RUNNING").await
 }
 
+pub async fn stop(arguments: &Arguments) -> anyhow::Result<()> {
+    set_target(arguments, Target::Stopped, "STOPPED").await
+}
+
+pub async fn delete(Arguments { name, query }: &Arguments) -> anyhow::Result<()> {
+    query.worker_of(name).await?.client.delete(name).await?;
+
+    let text = format!("connector {name} deleted; its offsets and its data stay");
+    output::done(query.output, text, &json!({"connector": name, "deleted": true}))?;
+    output::progress(
+        "If a Connector resource declares it, remove that too. The operator creates the connector again within \
+         seconds, and `klamm up` when it runs again.",
+    );
+    Ok(())
+}
+
 /// A worker does not know which of its connectors have a resource, so the note is for all.
 async fn set_target(
     Arguments { name, query }: &Arguments,
     target: Target,
     state: &str,
 ) -> anyhow::Result<()> {
-    let worker = client(&query.url, &query.connection)?;
-    worker.set_target(name, target).await.map_err(|error| explain(name, error))?;
+    let worker = query.worker_of(name).await?.client;
+    worker.set_target(name, target).await?;
     await_state(&worker, name, state, query.connection.timeout()).await?;
 
     let text = format!("connector {name} is {}", state.to_lowercase());
@@ -94,10 +110,7 @@ async fn await_state(worker: &Client, name: &str, state: &str, patience: Duratio
 
 pub async fn restart(Restart { connector, task, only_failed }: &Restart) -> anyhow::Result<()> {
     let Arguments { name, query } = connector;
-    let worker = client(&query.url, &query.connection)?;
-
-    // The worker gives the same status for a missing connector and for a missing task.
-    worker.info(name).await.map_err(|error| explain(name, error))?;
+    let worker = query.worker_of(name).await?.client;
     match task {
         Some(task) => worker.restart_task(name, *task).await?,
         None => worker.restart(name, *only_failed).await?,
@@ -108,8 +121,7 @@ pub async fn restart(Restart { connector, task, only_failed }: &Restart) -> anyh
 }
 
 pub async fn accept(Accept { connector: Arguments { name, query }, notice }: &Accept) -> anyhow::Result<()> {
-    let worker = client(&query.url, &query.connection)?;
-    worker.info(name).await.map_err(|error| explain(name, error))?;
+    let worker = query.worker_of(name).await?.client;
 
     let accepted = worker.accept(name, &AcceptRequest { notice: notice.clone().unwrap_or_default() }).await?;
     ensure!(
@@ -121,13 +133,4 @@ pub async fn accept(Accept { connector: Arguments { name, query }, notice }: &Ac
     let lines =
         Vec::from_iter(accepted.iter().map(|problem| format!("accepted: {}", output::escape(problem))));
     output::done(query.output, lines.join("\n"), &json!({"connector": name, "notices": accepted}))
-}
-
-fn explain(name: &str, error: Error) -> anyhow::Error {
-    match error.status() {
-        Some(404) => {
-            anyhow!("this worker has no connector {name}; `klamm connect list` shows those that it has")
-        }
-        _ => error.into(),
-    }
 }

@@ -29,6 +29,9 @@ const SOURCES: [(&str, &str); 5] = [
 const UNWRAPPING: [&str; 2] =
     ["io.debezium.transforms.ExtractNewRecordState", "io.debezium.transforms.UnwrapFromEnvelope"];
 
+/// They are in the jar `debezium-scripting`.
+const SCRIPTING: [&str; 2] = ["io.debezium.transforms.Filter", "io.debezium.transforms.ContentBasedRouter"];
+
 /// Settings of earlier versions that these ignore without a word, each with its successor.
 const REMOVED: [(&str, &str); 6] = [
     (".delete.handling.mode", "delete.tombstone.handling.mode"),
@@ -43,19 +46,19 @@ const REMOVED: [(&str, &str); 6] = [
 pub struct Missing(Vec<&'static str>);
 
 impl Missing {
-    /// Also adds warnings to the files that were written for an earlier version.
-    pub fn find(files: &mut Files) -> Self {
-        let places = own_places(&files.worker);
-        let mut artifacts = Vec::new();
+    /// Also adds warnings to the files that were written for an earlier version. `later` are the classes of connectors
+    /// that will come through the REST API.
+    pub fn find(files: &mut Files, later: &[String]) -> Self {
+        let places = own_places(&files.worker.settings.0);
+        // Of two versions of a plug-in the worker takes the newer, so a download must not join the user's own.
+        let missing = |given: &str| {
+            source(given).filter(|(class, _)| !may_be_installed(&places, class)).map(|(_, artifact)| artifact)
+        };
 
+        let mut artifacts: Vec<_> = later.iter().filter_map(|class| missing(class)).collect();
         for file in &mut files.connectors {
-            let given = file.settings.text(&common::CLASS);
-            let source = SOURCES.iter().find(|(class, _)| resolve_class(given, &[class], "Connector"));
-            let Some((class, artifact)) = source else { continue };
-
-            // Of two versions of a plug-in the worker takes the newer, so a download must not join the user's own.
-            if !may_be_installed(&places, class) {
-                artifacts.push(*artifact);
+            if let Some(artifact) = missing(file.settings.text(&common::CLASS)) {
+                artifacts.push(artifact);
                 warn_of_removed(file);
             }
         }
@@ -64,22 +67,18 @@ impl Missing {
         Self(artifacts)
     }
 
-    /// Each plug-in also has Debezium's transformations and converters.
+    /// Each plug-in also has Debezium's transformations and converters, except for those with scripts.
     pub fn may_bring(&self, class: &str) -> bool {
-        let is_source = SOURCES.iter().any(|(source, _)| resolve_class(class, &[source], "Connector"));
-        let is_shared = class.starts_with("io.debezium.") && !class.ends_with("Connector");
+        let is_shared =
+            class.starts_with("io.debezium.") && !class.ends_with("Connector") && !SCRIPTING.contains(&class);
 
-        // These are in Debezium's scripting jar, which no plug-in has.
-        let is_script =
-            ["io.debezium.transforms.Filter", "io.debezium.transforms.ContentBasedRouter"].contains(&class);
-
-        is_source || (is_shared && !is_script && !self.0.is_empty())
+        source(class).is_some() || (is_shared && !self.0.is_empty())
     }
 
     /// Adds the plug-ins to the settings of the worker.
     pub async fn install(&self, worker: &mut File, cache: &Path) -> anyhow::Result<()> {
         // These plug-ins and Kafka's own list their classes, which spares the worker a scan of all jars.
-        if !self.0.is_empty() && own_places(worker).is_empty() {
+        if !self.0.is_empty() && own_places(&worker.settings.0).is_empty() {
             worker
                 .settings
                 .0
@@ -104,12 +103,21 @@ impl Missing {
     }
 }
 
+fn source(given: &str) -> Option<(&'static str, &'static str)> {
+    SOURCES.into_iter().find(|(class, _)| resolve_class(given, &[class], "Connector"))
+}
+
+/// Returns the full names of those classes whose plug-ins can be downloaded.
+pub fn debezium_sources<'a>(classes: impl Iterator<Item = &'a str>) -> impl Iterator<Item = String> {
+    classes.filter_map(source).map(|(class, _)| class.to_owned())
+}
+
 /// True if a file leaves deletions to the default of a transformation that the user has installed. That default has
 /// changed in Debezium 3.2, and the native worker has the new one.
 pub fn needs_own_default(files: &Files) -> bool {
     const MODES: [&str; 3] = ["delete.tombstone.handling.mode", "delete.handling.mode", "drop.tombstones"];
 
-    let places = own_places(&files.worker);
+    let places = own_places(&files.worker.settings.0);
     files.connectors.iter().any(|file| {
         file.settings.list(&common::TRANSFORMS).into_iter().any(|name| {
             let own = file.settings.below(&format!("transforms.{name}.")).0;
@@ -189,7 +197,9 @@ mod tests {
                 .into(),
         };
 
-        assert_eq!(Missing::find(&mut files).0, ["debezium-connector-postgres"]);
+        let missing = Missing::find(&mut files, &["MongoDbConnector", "MySqlConnector"].map(String::from));
+        assert_eq!(missing.0, ["debezium-connector-mongodb", "debezium-connector-postgres"]);
+        assert!(missing.may_bring(UNWRAPPING[0]) && !missing.may_bring("io.debezium.transforms.Filter"));
         assert_eq!(Vec::from_iter(files.connectors.iter().map(|file| file.problems.len())), [0, 1, 1, 0]);
         fs::remove_dir_all(folder).unwrap();
     }

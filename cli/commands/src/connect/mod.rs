@@ -9,7 +9,9 @@ mod jars;
 mod java;
 mod login;
 mod maven;
+mod offsets;
 pub mod pending_build;
+mod query;
 mod repair;
 mod repository;
 mod resync;
@@ -21,11 +23,13 @@ mod verify;
 mod worker;
 
 pub use choice::needs_java;
+pub use classes::has_plugin;
+pub use debezium::debezium_sources;
 pub use login::{client, withheld_login, worker_login};
 
-use crate::{connection::Connection, output::Format};
 use anyhow::ensure;
 use clap::{Args, Subcommand};
+use query::Query;
 use std::path::{Path, PathBuf};
 
 /// Version of Apache Kafka whose worker is started.
@@ -54,18 +58,27 @@ pub struct Arguments {
     /// Check the files, and start nothing
     #[arg(long)]
     check: bool,
+    /// For `klamm up`: the class of a Debezium source that will come through the REST API
+    #[arg(long, hide = true, value_name = "CLASS")]
+    debezium: Vec<String>,
 }
 
 #[derive(Subcommand)]
 enum Action {
-    /// List the connectors of a worker
+    /// List the connectors
     List(Query),
-    /// Show the state, speed, lag and errors of all tasks of a worker
+    /// Show the state, speed, lag and errors of all tasks
     Status(Query),
     /// Pause a connector and its tasks; a Connector resource with another spec.state undoes this
     Pause(control::Arguments),
     /// Resume a paused or stopped connector; a Connector resource with another spec.state undoes this
     Resume(control::Arguments),
+    /// Stop a connector and end its tasks; it keeps its settings and offsets
+    Stop(control::Arguments),
+    /// Delete a connector; its offsets and its data stay
+    Delete(control::Arguments),
+    /// Show the offsets of a connector, or rewind it; shows the change, and acts with --execute
+    Offsets(offsets::Arguments),
     /// Restart a connector and its tasks; one that is paused stays paused
     Restart(control::Restart),
     /// Clear the notices and the counts of changed values of a connector, without a repair
@@ -78,24 +91,15 @@ enum Action {
     Verify(verify::Arguments),
 }
 
-#[derive(Args)]
-struct Query {
-    /// REST address of the worker
-    #[arg(long, env = "KLAMM_CONNECT", default_value = "http://localhost:8083", value_name = "URL")]
-    url: String,
-    /// Output format
-    #[arg(long, short = 'o', value_enum, default_value_t = Format::Table)]
-    output: Format,
-    #[command(flatten)]
-    connection: Connection,
-}
-
-pub async fn run(arguments: Arguments) -> anyhow::Result<()> {
-    match (arguments.action, arguments.worker) {
-        (Some(Action::List(query)), _) => status::list(&query.url, &query.connection, query.output).await,
-        (Some(Action::Status(query)), _) => status::run(&query.url, &query.connection, query.output).await,
+pub async fn run(mut arguments: Arguments) -> anyhow::Result<()> {
+    match (arguments.action.take(), arguments.worker.take()) {
+        (Some(Action::List(query)), _) => status::list(&query).await,
+        (Some(Action::Status(query)), _) => status::run(&query).await,
         (Some(Action::Pause(arguments)), _) => control::pause(&arguments).await,
         (Some(Action::Resume(arguments)), _) => control::resume(&arguments).await,
+        (Some(Action::Stop(arguments)), _) => control::stop(&arguments).await,
+        (Some(Action::Delete(arguments)), _) => control::delete(&arguments).await,
+        (Some(Action::Offsets(arguments)), _) => offsets::run(&arguments).await,
         (Some(Action::Restart(arguments)), _) => control::restart(&arguments).await,
         (Some(Action::Accept(arguments)), _) => control::accept(&arguments).await,
         (Some(Action::Repair(arguments)), _) => repair::run(arguments).await,
@@ -103,13 +107,13 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<()> {
         (Some(Action::Verify(arguments)), _) => verify::run(arguments).await,
         (None, Some(worker)) => {
             refuse_unknown_command(&worker)?;
-            worker::run(&worker, &arguments.connectors, arguments.kind, arguments.check).await
+            worker::run(&worker, &arguments).await
         }
         (None, None) => Ok(()), // clap requires the file of the worker
     }
 }
 
-/// A plain word that names no file, such as `delete`, was meant as a command.
+/// A plain word that names no file, such as `create`, was meant as a command.
 fn refuse_unknown_command(worker: &Path) -> anyhow::Result<()> {
     let word = worker.to_string_lossy();
     let is_command = word != "-" && !word.contains(['.', '/']) && (worker.is_dir() || !worker.exists());
@@ -117,8 +121,8 @@ fn refuse_unknown_command(worker: &Path) -> anyhow::Result<()> {
     ensure!(
         !is_command,
         "{word} is neither a command nor a file. `klamm connect list` shows connectors, `klamm connect status` shows \
-         tasks, and `klamm connect WORKER.properties` starts a worker. To create or delete a connector, \
-         use the console or the worker's REST API"
+         tasks, and `klamm connect WORKER.properties` starts a worker. To create a connector, use \
+         `klamm up -f`, the console or the worker's REST API"
     );
     Ok(())
 }

@@ -1,6 +1,6 @@
 //! `klamm connect repair`.
 
-use super::{client, verify};
+use super::verify;
 use crate::output;
 use anyhow::bail;
 use clap::Args;
@@ -21,7 +21,7 @@ pub struct Arguments {
 
 pub async fn run(Arguments { copies, execute, delete_in }: Arguments) -> anyhow::Result<()> {
     let verify::Arguments { sink: name, tables, rate, query } = copies;
-    let worker = client(&query.url, &query.connection)?;
+    let worker = query.worker_of(&name).await?.client;
 
     let reports = if execute {
         let request = RepairRequest { tables, rate, delete_in: delete_in.clone() };

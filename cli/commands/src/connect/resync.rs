@@ -1,7 +1,7 @@
 //! `klamm connect resync`.
 
 use super::{
-    Query, client,
+    Query,
     verify::{self, Wait},
 };
 use crate::output::{self, Format};
@@ -36,7 +36,7 @@ pub struct Arguments {
 
 pub async fn run(arguments: Arguments) -> anyhow::Result<()> {
     let Arguments { source, tables, query, .. } = &arguments;
-    let worker = client(&query.url, &query.connection)?;
+    let worker = query.worker_of(source).await?.client;
     let last = worker.resyncs(source).await?;
     if tables.is_empty() {
         return print(query.output, &last);

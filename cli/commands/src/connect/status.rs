@@ -1,25 +1,19 @@
 //! `klamm connect list` and `klamm connect status`.
 
 use super::{
-    client,
-    login::complete_url,
-    spelling,
+    Query, spelling,
     tasks::{HEADERS, Metrics, rows},
     worker::WorkerFolder,
 };
-use crate::{
-    connection::Connection,
-    output::{self, Format},
-};
-use anyhow::Context;
+use crate::output;
 use klamm_connect_client::{Client, Connector, Error, Expand};
-use std::collections::BTreeMap;
+use serde_json::Value;
 
-pub async fn list(url: &str, connection: &Connection, format: Format) -> anyhow::Result<()> {
-    let worker = client(url, connection)?;
+pub async fn list(query: &Query) -> anyhow::Result<()> {
+    let (workers, errors) = query.workers(Expand::Status).await?;
 
     let mut rows = Vec::new();
-    for (name, Connector { status, .. }) in fetch_connectors(&worker).await? {
+    for (name, Connector { status, .. }) in workers.into_iter().flat_map(|worker| worker.connectors) {
         let failed = status.tasks.iter().filter(|task| task.state == "FAILED").count();
         rows.push(vec![
             name.into(),
@@ -29,27 +23,31 @@ pub async fn list(url: &str, connection: &Connection, format: Format) -> anyhow:
             failed.into(),
         ]);
     }
-    output::rows(format, &["CONNECTOR", "TYPE", "STATE", "TASKS", "FAILED"], &rows)
+    print(query, &["CONNECTOR", "TYPE", "STATE", "TASKS", "FAILED"], rows, errors)
 }
 
-pub async fn run(url: &str, connection: &Connection, format: Format) -> anyhow::Result<()> {
-    let url = &complete_url(url);
-    let worker = client(url, connection)?;
+pub async fn run(query: &Query) -> anyhow::Result<()> {
+    let (workers, errors) = query.workers(Expand::Status).await?;
 
-    let connectors = fetch_connectors(&worker).await?;
-    spelling::report(&worker).await;
-    output::rows(format, &HEADERS, &rows(&connectors, &metrics(&worker, url).await.unwrap_or_default()))
-}
-
-async fn fetch_connectors(worker: &Client) -> anyhow::Result<BTreeMap<String, Connector>> {
-    match worker.list(Expand::Status).await {
-        Err(
-            error
-            @ (Error::Foreign { .. } | Error::Login(_) | Error::Refused { status: 401 | 403 | 503, .. }),
-        ) => Err(error.into()),
-        listed => listed
-            .context("no worker answers; `klamm connect WORKER.properties CONNECTOR.properties` starts one"),
+    let mut all = Vec::new();
+    for worker in workers {
+        spelling::report(&worker.client).await;
+        all.extend(rows(&worker.connectors, &metrics(&worker.client, &worker.url).await.unwrap_or_default()));
     }
+    print(query, &HEADERS, all, errors)
+}
+
+/// Fails afterwards if the rows of a worker are missing.
+fn print(
+    query: &Query,
+    headers: &[&str],
+    mut rows: Vec<Vec<Value>>,
+    errors: Vec<anyhow::Error>,
+) -> anyhow::Result<()> {
+    rows.sort_by(|one, other| one[0].as_str().cmp(&other[0].as_str()));
+    output::rows(query.output, headers, &rows)?;
+
+    errors.into_iter().next().map_or(Ok(()), Err)
 }
 
 /// The native worker has its metrics at its REST API. Java's has some if `klamm connect` runs it on this machine.

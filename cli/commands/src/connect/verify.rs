@@ -1,6 +1,6 @@
 //! `klamm connect verify`.
 
-use super::{Query, client};
+use super::Query;
 use crate::output::{self, Format};
 use anyhow::{Context, bail, ensure};
 use clap::Args;
@@ -27,7 +27,7 @@ pub struct Arguments {
 }
 
 pub async fn run(Arguments { sink, tables, rate, query }: Arguments) -> anyhow::Result<()> {
-    let worker = client(&query.url, &query.connection)?;
+    let worker = query.worker_of(&sink).await?.client;
     let reports = compare(&worker, &sink, &VerifyRequest { tables, rate }).await?;
     print(query.output, &reports)?;
 

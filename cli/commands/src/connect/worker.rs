@@ -1,6 +1,7 @@
 //! The process of a worker.
 
 use super::{
+    Arguments,
     choice::{self, Choice, Kind},
     classes, debezium,
     guard::Guard,
@@ -47,15 +48,10 @@ struct Prepared {
 }
 
 /// Runs a worker until it ends, or until this process is asked to shut down.
-pub async fn run(
-    file: &Path,
-    connectors: &[PathBuf],
-    wanted: Option<Kind>,
-    only_check: bool,
-) -> anyhow::Result<()> {
+pub async fn run(file: &Path, arguments: &Arguments) -> anyhow::Result<()> {
     let mut shutdown = Shutdown::listen()?;
     let prepared = tokio::select! {
-        prepared = prepare(file, connectors, wanted, only_check) => prepared?,
+        prepared = prepare(file, arguments) => prepared?,
         cause = shutdown.requested() => bail!("stopped before the worker has started: {cause}"),
     };
     let Some(mut worker) = prepared else { return Ok(()) };
@@ -93,17 +89,13 @@ fn name_of(kind: Kind) -> &'static str {
 }
 
 /// Checks the files, and downloads what the worker needs. Returns `None` if only the check is wanted.
-async fn prepare(
-    file: &Path,
-    connectors: &[PathBuf],
-    wanted: Option<Kind>,
-    only_check: bool,
-) -> anyhow::Result<Option<Prepared>> {
+async fn prepare(file: &Path, arguments: &Arguments) -> anyhow::Result<Option<Prepared>> {
+    let (connectors, only_check) = (arguments.connectors.as_slice(), arguments.check);
     let mut files = Files::read(file, connectors)?;
     let exposure = settings::confine_rest_api(&mut files.worker.settings.0);
     let url = rest_url(&files.worker.settings.0["listeners"]);
     let mut paths = [&[file.to_owned()], connectors].concat();
-    let choice = choice::choose(wanted, &files, &paths, only_check).await?;
+    let choice = choice::choose(arguments.kind, &files, &paths, only_check).await?;
     let name = name_of(choice.kind);
     output::progress(format_args!("taking the {name} worker: {}", choice.reason));
     let guard = match choice.kind {
@@ -111,7 +103,8 @@ async fn prepare(
         Kind::Native => None,
     };
     exposure.into_iter().for_each(output::progress);
-    let plugins = (choice.kind == Kind::Java).then(|| debezium::Missing::find(&mut files));
+    let plugins =
+        (choice.kind == Kind::Java).then(|| debezium::Missing::find(&mut files, &arguments.debezium));
     if let Some(plugins) = &plugins {
         classes::report_missing(&mut files, |class| plugins.may_bring(class), only_check);
     }

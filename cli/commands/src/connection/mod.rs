@@ -37,9 +37,9 @@ pub struct Connection {
     /// localhost:9092,localhost:9192,localhost:9292]
     #[arg(long, short = 'b', aliases = ["bootstrap-server", "brokers"], value_name = "ADDRESSES", global = true)]
     bootstrap: Option<String>,
-    /// Time in seconds after which a request fails
+    /// Time, in seconds or such as 2m, after which a request fails
     #[arg(long, default_value_t = DEFAULT_TIMEOUT_SECONDS, value_name = "SECONDS", global = true)]
-    #[arg(value_parser = clap::value_parser!(u64).range(1..=3600))]
+    #[arg(value_parser = crate::duration::seconds_in(1..=3600))]
     timeout: u64,
     /// File with settings of Kafka's clients: bootstrap.servers, security.protocol, sasl.* and ssl.* [env:
     /// KLAMM_COMMAND_CONFIG]

@@ -1,4 +1,4 @@
-//! `klamm consume --group`. A record is committed after it was printed.
+//! `klamm consume --group`. A record is committed after it was printed, and the reader of a pipe has taken it.
 //!
 //! Heartbeats have a task of their own, and the output has a thread. So the member stays in its group, commits and
 //! takes part in rebalances, however slowly its output is read.
@@ -32,6 +32,9 @@ const RECORD_WAIT: Duration = Duration::from_secs(2);
 
 /// Time for the last commit and the leave, if an outage has ended the member.
 const AFTER_OUTAGE_WAIT: Duration = Duration::from_secs(3);
+
+/// Interval at which the member looks whether the reader of its output has taken the last records.
+const UNREAD_INTERVAL: Duration = Duration::from_millis(5);
 
 struct Consumer<'a> {
     cluster: &'a Cluster,
@@ -67,10 +70,11 @@ pub async fn run(cluster: &Cluster, group: &str, arguments: &Arguments) -> anyho
     if consumer.printer.is_writing() {
         output::progress("klamm: the last record is printed only in part, and is not committed");
     }
+    consumer.await_reader().await;
 
     let mut committed = Err(anyhow!("the last commit got no answer, so group {group} can repeat records"));
     let commit_and_leave = async {
-        committed = consumer.commit().await.map_err(Into::into);
+        committed = consumer.commit_taken().await.map_err(Into::into);
         if !is_outage(&committed) {
             let _ = consumer.member.leave().await; // otherwise the session expires
         }
@@ -109,13 +113,13 @@ impl Consumer<'_> {
             let topics: BTreeSet<Str> = subscribed.iter().map(|(topic, _)| topic.clone()).collect();
             self.member.subscribe(topics.into_iter().collect());
             self.is_assigned = false;
-            let assignment = self.member.join().await?;
+            let assignment = self.join().await?;
             let mut heartbeats = JoinSet::new(); // its task ends with it
             heartbeats.spawn(send_heartbeats(self.member.clone()));
             self.assign(assignment).await?;
 
             let mut cause = match self.print(&subscribed, &mut heartbeats).await {
-                Ok(()) if self.printer.is_done() => return Ok(()),
+                Ok(()) if self.is_done() => return Ok(()),
                 Ok(()) => None,
                 Err(error) => Some(error.downcast::<ClientError>()?),
             };
@@ -123,15 +127,52 @@ impl Consumer<'_> {
                 return Err(error.into());
             }
 
-            // The group takes commits until this member has joined again.
+            // The group takes commits until this member has joined again. The records in an open pipe count here, or
+            // both readers would get them. The next commit takes back those of the partitions that stay.
             self.printer.stop(RECORD_WAIT).await?;
-            let refusal = self.commit().await.err();
+            output::check_open()?;
+            let refusal = self.commit(self.printer.positions().clone()).await.err();
             if cause.iter().chain(&refusal).any(is_removal) {
                 output::progress(format_args!(
                     "klamm: group {} has removed this member; joining again",
                     self.group
                 ));
             }
+        }
+    }
+
+    async fn join(&mut self) -> anyhow::Result<Vec<(PartitionKey, Option<Offset>)>> {
+        let error = match self.member.join().await {
+            Err(error) if error.code() == Some(ErrorCode::InconsistentGroupProtocol) => error,
+            assignment => return Ok(assignment?),
+        };
+
+        let group = self.group;
+        let all = self.cluster.groups().await.unwrap_or_default();
+        let cause = match all.iter().find(|one| one.id.as_str() == group).map(|one| one.kind.as_str()) {
+            Some(kind @ ("share" | "streams")) => {
+                format!("{group} is a {kind} group, which this command cannot join")
+            }
+            _ => format!("the members of group {group} use another protocol or assignor"),
+        };
+        Err(anyhow!("{cause}; name another group, or read without --group: {error}"))
+    }
+
+    fn is_done(&mut self) -> bool {
+        self.printer.is_done() && self.printer.count_unread() == 0
+    }
+
+    /// Gives the reader of a pipe a moment for the last records.
+    async fn await_reader(&mut self) {
+        let began = Instant::now();
+        while self.printer.count_unread() > 0 && output::check_open().is_ok() {
+            if began.elapsed() > RECORD_WAIT {
+                let records = output::counted(self.printer.count_unread(), "record");
+                return output::progress(format_args!(
+                    "klamm: the pipe still has {records}, which will be repeated"
+                ));
+            }
+            tokio::time::sleep(UNREAD_INTERVAL).await;
         }
     }
 
@@ -208,17 +249,22 @@ impl Consumer<'_> {
     ) -> anyhow::Result<()> {
         let mut looked_up = Instant::now();
         loop {
-            self.commit().await?;
-            if self.printer.is_done() {
+            self.commit_taken().await?;
+            if self.is_done() {
                 return Ok(());
             }
 
             let began = Instant::now();
-            while !self.printer.is_done() && began.elapsed() < COMMIT_INTERVAL {
+            while !self.is_done() && began.elapsed() < COMMIT_INTERVAL {
                 if let Some(ended) = heartbeats.try_join_next() {
                     return Err(ended?.into());
                 }
-                self.printer.step().await?;
+                if self.printer.is_done() {
+                    output::check_open()?;
+                    tokio::time::sleep(UNREAD_INTERVAL).await;
+                } else {
+                    self.printer.step().await?;
+                }
             }
 
             if !self.printer.is_done() && looked_up.elapsed() >= METADATA_INTERVAL {
@@ -230,8 +276,12 @@ impl Consumer<'_> {
         }
     }
 
-    async fn commit(&mut self) -> Result<(), ClientError> {
-        let mut changed = self.printer.positions().clone();
+    async fn commit_taken(&mut self) -> Result<(), ClientError> {
+        let positions = self.printer.taken_positions();
+        self.commit(positions).await
+    }
+
+    async fn commit(&mut self, mut changed: Offsets) -> Result<(), ClientError> {
         changed.retain(|key, offset| self.committed.get(key) != Some(offset));
         if self.is_assigned && !changed.is_empty() {
             self.member.commit(&changed).await?;

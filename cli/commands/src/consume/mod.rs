@@ -11,12 +11,13 @@ mod properties;
 mod sieve;
 mod signals;
 mod undecoded;
+mod unread;
 mod writer;
 
 pub use decoder::{Decoded, Decoder};
 pub use formats::Formats;
 
-use crate::{connection::Connection, output, place::Place, topics};
+use crate::{connection::Connection, duration, output, place::Place, topics};
 use anyhow::{bail, ensure};
 use clap::{ArgGroup, Args, ValueEnum};
 use codecs::{Formatter, Type};
@@ -79,12 +80,12 @@ pub struct Arguments {
     /// Exit after printing this number of records
     #[arg(long, short = 'n', short_alias = 'c', alias = "max-messages", value_name = "COUNT")]
     max: Option<u64>,
-    /// Exit when no record has arrived for this time
-    #[arg(long, short, value_name = "SECONDS")]
-    exit_after: Option<u64>,
+    /// Exit when no record has arrived for this time, in seconds or such as 2m
+    #[arg(long, short, value_name = "SECONDS", value_parser = duration::parse_seconds)]
+    exit_after: Option<Duration>,
     /// Kafka's spelling of --exit-after
-    #[arg(long, hide = true, conflicts_with = "exit_after")]
-    timeout_ms: Option<u64>,
+    #[arg(long, hide = true, conflicts_with = "exit_after", value_parser = duration::parse_millis)]
+    timeout_ms: Option<Duration>,
     /// Print the value, or also place, time, key and headers, or JSON that `klamm produce --json` reads [default:
     /// value]
     #[arg(long, short = 'o', value_enum)]
@@ -141,6 +142,16 @@ impl Arguments {
         types.map(|chosen| chosen.map(|Type(codec)| codec).or(self.formatter.and_then(Formatter::codec)))
     }
 
+    pub fn waiting_hint(&self) -> &'static str {
+        match (self.until(), self.start()) {
+            (None, Place::End) if self.last.is_none() && self.group.is_none() => {
+                "waiting for new records; --from-beginning also prints the earlier ones, and Ctrl-C ends it"
+            }
+            (None, _) => "waiting for records; Ctrl-C ends it",
+            (Some(_), _) => "reading the records; Ctrl-C ends it",
+        }
+    }
+
     fn has_layout(&self) -> bool {
         self.output.is_some() || self.format.is_some() || self.key_separator.is_some()
     }
@@ -156,7 +167,7 @@ impl Arguments {
     }
 
     fn silence_max(&self) -> Option<Duration> {
-        self.exit_after.map(Duration::from_secs).or(self.timeout_ms.map(Duration::from_millis))
+        self.exit_after.or(self.timeout_ms)
     }
 
     fn reads_committed(&self) -> bool {

@@ -5,9 +5,10 @@ use super::{
     decoder::Decoder,
     layout::Layout,
     sieve::Sieve,
+    unread::Unread,
     writer::{Writer, Writing},
 };
-use crate::{output, place::Place};
+use crate::{output, pipe, place::Place};
 use klamm_records::{Record, TimestampType};
 use klamm_sdk::{Cluster, Fetched, Offsets, PartitionKey, Reader, ReaderSettings};
 use klamm_types::Offset;
@@ -59,6 +60,8 @@ struct Printing {
     partition: Option<PartitionKey>,
     /// The position after each record.
     positions: Vec<Offset>,
+    /// The end of each record in the text.
+    ends: Vec<usize>,
     /// Number of records that the printer has counted as printed.
     counted: usize,
 }
@@ -74,6 +77,7 @@ pub struct Printer<'a> {
     writer: Option<Writer>,
     printing: Option<Printing>,
     positions: Offsets,
+    unread: Unread,
     text: Vec<u8>,
     left: u64,
     last_record: Instant,
@@ -103,6 +107,7 @@ impl<'a> Printer<'a> {
             writer: arguments.group.is_some().then(Writer::spawn),
             printing: None,
             positions: Offsets::new(),
+            unread: Unread::default(),
             text: Vec::new(),
             left: arguments.max.unwrap_or(u64::MAX),
             last_record: Instant::now(),
@@ -120,6 +125,7 @@ impl<'a> Printer<'a> {
             starts.extend(printing.partition.clone().zip(last_begun.copied()));
         }
 
+        self.unread.retain(|key| positions.get(key) == self.positions.get(key));
         self.reader.clear();
         for (key, from) in starts {
             let until = stops.get(&key).copied();
@@ -131,6 +137,18 @@ impl<'a> Printer<'a> {
     /// The offsets of the first records that are neither printed nor left out yet.
     pub fn positions(&self) -> &Offsets {
         &self.positions
+    }
+
+    /// The same, without the records that the reader of the output has not taken yet.
+    pub fn taken_positions(&mut self) -> Offsets {
+        self.unread.update(pipe::unread_output());
+        self.unread.hold_back(self.positions.clone())
+    }
+
+    /// Returns the number of printed records that the reader of the output has not taken yet.
+    pub fn count_unread(&mut self) -> usize {
+        self.unread.update(pipe::unread_output());
+        self.unread.count()
     }
 
     pub fn is_done(&self) -> bool {
@@ -228,8 +246,9 @@ impl<'a> Printer<'a> {
         let Some(&last) = positions.last() else { return Ok(()) };
         match &self.writer {
             Some(writer) => {
-                let writing = writer.start(std::mem::take(&mut self.text), ends);
-                self.printing = Some(Printing { writing, partition: Some(partition), positions, counted: 0 });
+                let writing = writer.start(std::mem::take(&mut self.text), ends.clone());
+                self.printing =
+                    Some(Printing { writing, partition: Some(partition), positions, ends, counted: 0 });
             }
             None => {
                 output::write(&self.text)?;
@@ -252,10 +271,18 @@ impl<'a> Printer<'a> {
         let outcome = printing.writing.wait(patience).await;
 
         let written = printing.writing.progress().written;
-        let new = written - std::mem::replace(&mut printing.counted, written);
-        if new > 0 {
-            self.positions.extend(printing.partition.clone().zip(Some(printing.positions[written - 1])));
-            self.count(new);
+        let new = std::mem::replace(&mut printing.counted, written)..written;
+        for index in new.clone() {
+            let start = index.checked_sub(1).map_or(0, |before| printing.ends[before]);
+            let place = printing.partition.clone().and_then(|partition| {
+                let from = self.positions.insert(partition.clone(), printing.positions[index])?;
+                Some((partition, from))
+            });
+            self.unread.push(place, printing.ends[index] - start);
+        }
+        if !new.is_empty() {
+            self.unread.update(pipe::unread_output());
+            self.count(new.len());
         }
 
         let Some(outcome) = outcome else { return Ok(()) };

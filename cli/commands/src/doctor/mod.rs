@@ -10,7 +10,7 @@ use crate::{
     output::{self, Format},
 };
 use anyhow::ensure;
-use clap::{Args, ValueEnum, value_parser};
+use clap::{Args, ValueEnum};
 use klamm_advice::{Advice, Health, Severity, State, Status, advise};
 use klamm_observer::observe;
 use klamm_sdk::Cluster;
@@ -35,7 +35,7 @@ pub struct Arguments {
 #[derive(Args)]
 pub struct Observation {
     /// Time for which the cluster is observed; below 6 the rules about lag and load are skipped
-    #[arg(long, default_value_t = 10, value_parser = value_parser!(u64).range(0..=3600))]
+    #[arg(long, default_value_t = 10, value_parser = crate::duration::seconds_in(0..=3600))]
     seconds: u64,
 }
 

@@ -3,7 +3,7 @@
 use crate::{
     connect::{withheld_login, worker_login},
     local::{DATA_VARIABLE, DEFAULT_DATA},
-    up::{WorkerAddress, token_for, workers_of},
+    up::{Expected, WorkerAddress, token_for, workers_of},
 };
 use anyhow::Context;
 use clap::Args;
@@ -29,14 +29,20 @@ pub struct Workers {
 }
 
 impl Workers {
+    /// Those of `klamm up` in this data directory.
+    pub fn local(data: PathBuf) -> Self {
+        Self { connect: Vec::new(), connect_if_up: Vec::new(), data }
+    }
+
     /// Adds the connectors to `state`.
     pub async fn observe(&self, cluster: &Cluster, state: &mut State) -> anyhow::Result<()> {
         let named = self.connect.iter().map(|url| url.trim()).filter(|url| !url.is_empty());
         let mut addresses: Vec<_> =
             named.map(|url| WorkerAddress { url: url.to_owned(), is_expected: true }).collect();
+        let mut expected = Expected::default();
         if let Some(id) = state.cluster_id.as_ref().filter(|_| addresses.is_empty()) {
             match workers_of(&self.data, id) {
-                Ok(local) => addresses = local,
+                Ok(local) => (addresses, expected) = local,
                 Err(error) => state.connect.hidden = Some(format!("the workers are not known: {error:#}")),
             }
         }
@@ -60,6 +66,7 @@ impl Workers {
             workers.push(Worker { client, is_expected, shows_details: true });
         }
         Worker::observe_all(&workers, klamm_observer::patience(cluster), &mut state.connect).await;
+        expected.add_missing(&mut state.connect);
         Ok(())
     }
 }

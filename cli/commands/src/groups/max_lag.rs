@@ -12,7 +12,8 @@ pub struct Limit(Option<Duration>);
 
 impl Limit {
     pub fn parse(text: &str) -> Result<Self, max_lag::BadLimit> {
-        max_lag::parse(text).map(Self)
+        let millis = crate::duration::parse(text).map(|limit| format!("{}ms", limit.as_millis()));
+        max_lag::parse(millis.as_deref().unwrap_or(text)).map(Self)
     }
 }
 

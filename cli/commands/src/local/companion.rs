@@ -57,7 +57,7 @@ impl Companion {
         let _ = fs::remove_file(self.log.with_extension("pid")); // a file that stays only causes a warning
     }
 
-    fn all(folder: &Path) -> Vec<Self> {
+    pub fn all(folder: &Path) -> Vec<Self> {
         let read = |file: PathBuf| {
             let text = fs::read_to_string(&file).ok()?;
             let (pid, started) = text.split_once(' ')?;

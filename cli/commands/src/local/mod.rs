@@ -70,15 +70,15 @@ pub fn pause(began: Instant) -> Duration {
 }
 
 /// Writes a file that only its owner can read.
-pub fn write_secret(file: &Path, text: &str) -> anyhow::Result<()> {
+pub fn write_secret(file: &Path, content: &(impl AsRef<[u8]> + ?Sized)) -> anyhow::Result<()> {
     let opened = klamm_world::real::platform::create_private_file(file);
-    opened.and_then(|mut file| file.write_all(text.as_bytes())).with_context(|| file.display().to_string())
+    opened.and_then(|mut file| file.write_all(content.as_ref())).with_context(|| file.display().to_string())
 }
 
 /// Like [`write_secret`], but a reader finds the old text or the new one, also after a crash.
-pub fn replace_secret(file: &Path, text: &str) -> anyhow::Result<()> {
+pub fn replace_secret(file: &Path, content: &(impl AsRef<[u8]> + ?Sized)) -> anyhow::Result<()> {
     let partial = file.with_extension("partial");
-    write_secret(&partial, text)?;
+    write_secret(&partial, content)?;
     OpenOptions::new()
         .write(true)
         .open(&partial)

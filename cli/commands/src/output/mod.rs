@@ -4,11 +4,13 @@
 
 mod bar;
 mod escape;
+mod silence;
 mod table;
 
 pub use bar::Bar;
 pub use escape::{escape, escape_lines, push_escaped};
 pub use klamm_units::bytes_in_column as bytes;
+pub use silence::break_silence;
 pub use table::{objects, rows, rows_in_colour};
 
 use clap::ValueEnum;
@@ -40,6 +42,9 @@ impl std::error::Error for Closed {}
 
 /// Writes to standard output. Fails with [`Closed`] once nobody reads it.
 pub fn write(bytes: &[u8]) -> anyhow::Result<()> {
+    if is_terminal() {
+        silence::note_shown();
+    }
     let mut out = std::io::stdout().lock();
     out.write_all(bytes).and_then(|()| out.flush()).map_err(|error| match error.kind() {
         ErrorKind::BrokenPipe => Closed.into(),
@@ -76,11 +81,13 @@ pub fn done(format: Format, text: impl Display, document: &Value) -> anyhow::Res
 
 /// Writes a line to standard error. A message that cannot be written is dropped.
 pub fn progress(text: impl Display) {
+    silence::note_shown();
     let _ = writeln!(std::io::stderr(), "{}", escape_lines(&text.to_string()));
 }
 
 /// Writes a part of a line to standard error, as it is.
 pub fn progress_part(text: impl Display) {
+    silence::note_shown();
     let mut out = std::io::stderr();
     let _ = write!(out, "{text}").and_then(|()| out.flush());
 }

@@ -3,6 +3,7 @@
 use super::{
     ids::{self, Ids},
     json::{Field, Headers},
+    times,
 };
 use crate::{
     connection::Connection,
@@ -11,8 +12,9 @@ use crate::{
 use anyhow::Context;
 pub use klamm_registry_formats::framing::Part;
 use klamm_registry_formats::{
-    Schema,
+    Reader, Schema,
     framing::{self, SchemaId},
+    json::parse_record,
 };
 use klamm_types::Str;
 use std::collections::BTreeMap;
@@ -34,7 +36,7 @@ pub struct Options {
     #[arg(long, requires = "json")]
     keep_schema_ids: bool,
     #[command(flatten)]
-    address: Address,
+    pub address: Address,
 }
 
 pub struct Encoders<'a> {
@@ -47,7 +49,7 @@ pub struct Encoders<'a> {
 
 pub struct Encoder {
     id: i32,
-    schema: Schema,
+    pub schema: Schema,
     message: Option<String>,
 }
 
@@ -209,6 +211,15 @@ impl Encoder {
 
     fn encode(&self, json: &[u8]) -> anyhow::Result<Vec<u8>> {
         let json = str::from_utf8(json).context("JSON must be UTF-8")?;
-        Ok(framing::write(self.id, &self.schema.from_json(json, self.message.as_deref())?))
+        let mut payload = self.schema.from_json(json, self.message.as_deref());
+
+        // Most records have numbers for their times, and need no second reading.
+        if payload.is_err()
+            && let (Reader::Avro(model), Ok(parsed)) = (self.schema.reader(), parse_record(json))
+        {
+            let with_numbers = times::rewrite(model, &times::branches(model, model.root), &parsed);
+            payload = self.schema.from_json(&with_numbers, self.message.as_deref());
+        }
+        Ok(framing::write(self.id, &payload?))
     }
 }

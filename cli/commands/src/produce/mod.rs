@@ -1,16 +1,21 @@
 //! `klamm produce`: sends each line of standard input as a record. Values are bytes in any encoding.
 
+mod csv;
 mod encoder;
 mod ids;
 mod json;
 mod lines;
 mod sender;
 mod separator;
+mod subjects;
 pub mod text;
+mod times;
 
 use crate::{
     connection::Connection,
+    input,
     output::{self, Bar},
+    pipe,
 };
 use anyhow::Context;
 use clap::{ArgGroup, Args};
@@ -20,7 +25,10 @@ use lines::Chunks;
 use sender::Sender;
 use std::{io::IsTerminal, time::Duration};
 use text::Encoding;
-use tokio::time::{Instant, timeout};
+use tokio::{
+    sync::mpsc::Receiver,
+    time::{Instant, timeout},
+};
 
 /// All batches are sent when no line has arrived for this time,
 const LINGER: Duration = Duration::from_millis(20);
@@ -35,7 +43,7 @@ const LINE_BYTES_MAX: usize = 64 << 20;
 const JSON_LINE_BYTES_MAX: usize = 6 * LINE_BYTES_MAX;
 
 #[derive(Args)]
-#[command(group(ArgGroup::new("keys").args(["key_separator", "key", "json"])))]
+#[command(group(ArgGroup::new("keys").args(["key_separator", "key", "json", "key_column"])))]
 pub struct Arguments {
     /// Name of the topic; with --json it replaces that of each line
     #[arg(required_unless_present = "json")]
@@ -65,6 +73,9 @@ pub struct Arguments {
     /// Send all of standard input as one value
     #[arg(long, conflicts_with_all = ["json", "key_separator"])]
     whole: bool,
+    /// Send records without a schema also into a topic that has one
+    #[arg(long)]
+    raw: bool,
     /// Encoding of standard input; UTF-16 is sent as UTF-8 [default: auto, but bytes for --whole without a schema]
     #[arg(long = "encoding", value_name = "ENCODING", value_enum, ignore_case = true)]
     input_encoding: Option<Encoding>,
@@ -80,6 +91,8 @@ pub struct Arguments {
     #[arg(long = "property", alias = "reader-property", hide = true, value_name = "NAME=VALUE")]
     #[arg(value_parser = refuse_property)]
     _property: Vec<String>,
+    #[command(flatten)]
+    csv: csv::Options,
     #[command(flatten)]
     encoding: encoder::Options,
     #[command(flatten)]
@@ -113,37 +126,70 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<()> {
 }
 
 async fn produce(sender: &mut Sender<'_>, arguments: &Arguments) -> anyhow::Result<()> {
-    let line_bytes_max = if arguments.json { JSON_LINE_BYTES_MAX } else { LINE_BYTES_MAX };
+    // The writer of a pipe takes what was read for delivered, as `klamm consume --group` does.
+    if tokio::task::spawn_blocking(pipe::await_input).await? {
+        sender.look_up_topic().await?;
+    }
+    input::prompt(match arguments.whole || arguments.csv.csv {
+        true => "reading standard input",
+        false => "each line that you type is a record",
+    });
+
     // Nobody types a mark, and the search for one would hold back a short first line.
     let encoding = if std::io::stdin().is_terminal() { Encoding::Bytes } else { arguments.input_encoding() };
     let input = text::decode(std::io::stdin(), encoding);
-    let mut chunks = Chunks::new(input, line_bytes_max, arguments.whole).spawn();
+    if arguments.csv.csv {
+        let is_key_json = arguments.encoding.has_schema(encoder::Part::Key);
+        let converter =
+            csv::Converter { options: arguments.csv.clone(), schema: sender.schema().await?, is_key_json };
+        return pump(sender, converter.spawn(input), async |sender, row| sender.push_row(&row?).await).await;
+    }
+
+    let line_bytes_max = if arguments.json { JSON_LINE_BYTES_MAX } else { LINE_BYTES_MAX };
     let bar = platform::file_length(std::io::stdin()).map(|total| (Bar::new("producing"), total));
-    let (mut read, mut sealed_at) = (0, Instant::now());
-    loop {
-        let chunk = match timeout(LINGER, chunks.recv()).await {
-            Ok(chunk) => chunk,
-            Err(_) => {
-                sender.flush().await?;
-                chunks.recv().await
-            }
-        };
-        let pushed = match chunk {
-            None => return sender.flush().await,
-            Some(Ok(chunk)) => {
-                read += chunk.len() as u64;
-                sender.push_chunk(&chunk).await
-            }
-            Some(Err(error)) => Err(error.context(format!("line {}", sender.lines + 1))),
-        };
-        if pushed.is_err() {
-            // The lines before it are sent, so that the user knows where to continue.
-            return sender.flush().await.and(pushed);
+    let mut read = 0;
+    let mut shown_at = Instant::now();
+    pump(sender, Chunks::new(input, line_bytes_max, arguments.whole).spawn(), async |sender, chunk| {
+        let chunk = chunk.with_context(|| format!("line {}", sender.lines + 1))?;
+        read += chunk.len() as u64;
+        if shown_at.elapsed() >= DELAY_MAX {
+            shown_at = Instant::now();
+            bar.iter().for_each(|(bar, total)| bar.show(read, *total));
         }
+        sender.push_chunk(&chunk).await
+    })
+    .await
+}
+
+/// Gives each piece of the input to `push`, and sends the batches in time.
+async fn pump<'a, T>(
+    sender: &mut Sender<'a>,
+    mut input: Receiver<T>,
+    mut push: impl AsyncFnMut(&mut Sender<'a>, T) -> anyhow::Result<()>,
+) -> anyhow::Result<()> {
+    let mut sealed_at = Instant::now();
+    let mut pieces = Vec::new();
+    let pieces_max = input.max_capacity() / 4;
+    loop {
+        if timeout(LINGER, input.recv_many(&mut pieces, pieces_max)).await.is_err() {
+            sender.flush().await?;
+            input.recv_many(&mut pieces, pieces_max).await;
+        }
+        if pieces.is_empty() {
+            return sender.flush().await;
+        }
+
+        for piece in pieces.drain(..) {
+            let pushed = push(sender, piece).await;
+            if pushed.is_err() {
+                // The lines before it are sent, so that the user knows where to continue.
+                return sender.flush().await.and(pushed);
+            }
+        }
+
         let is_due = sealed_at.elapsed() >= DELAY_MAX;
         if is_due {
             sealed_at = Instant::now();
-            bar.iter().for_each(|(bar, total)| bar.show(read, *total));
         }
         sender.send(is_due).await?;
     }

@@ -2,24 +2,38 @@
 
 use super::{
     Arguments,
+    csv::Row,
     encoder::{Encoders, Part},
     json::JsonRecord,
     lines::take_line,
     separator,
+    subjects::Subjects,
     text::{Encoding, UTF8_MARK},
 };
 use crate::output;
 use anyhow::{Context, anyhow};
 use klamm_client::ClientError;
 use klamm_protocol::ErrorCode;
+use klamm_registry_formats::Schema;
 use klamm_sdk::{Acks, NewRecord, Producer, ProducerSettings, TopicHandle};
 use klamm_types::{PartitionIndex, Str, Wall};
+use serde::de::IgnoredAny;
+use std::collections::BTreeMap;
+
+#[derive(Clone, Copy)]
+struct Target {
+    handle: TopicHandle,
+    subjects: Subjects,
+}
 
 pub struct Sender<'a> {
     arguments: &'a Arguments,
     producer: Producer,
     encoders: Encoders<'a>,
     topic: Option<Str>,
+    /// The same topic, once it is looked up.
+    target: Option<Target>,
+    subjects: BTreeMap<Str, Subjects>,
     headers: Vec<(&'a str, Option<&'a [u8]>)>,
     /// Number of the last line; the first is 1.
     pub lines: u64,
@@ -52,7 +66,47 @@ impl<'a> Sender<'a> {
             None => (text.as_str(), None),
         };
         let headers = arguments.header.iter().map(header).collect();
-        Ok(Self { arguments, producer, encoders, topic, headers, lines: 0, undecided: 0, uncommitted: 0 })
+        let mut sender = Self {
+            arguments,
+            producer,
+            encoders,
+            topic,
+            target: None,
+            subjects: BTreeMap::new(),
+            headers,
+            lines: 0,
+            undecided: 0,
+            uncommitted: 0,
+        };
+
+        // So does a missing one, unless the input may have only tombstones, or values with their schema ids.
+        let may_need_none = arguments.json || arguments.whole || arguments.tombstones;
+        if let Some(topic) =
+            sender.topic.clone().filter(|_| !may_need_none && !arguments.encoding.has_schema(Part::Value))
+        {
+            sender.subjects(&topic).await.check_plain(&topic, Part::Value)?;
+        }
+        Ok(sender)
+    }
+
+    /// Returns the schema of `--schema`.
+    pub async fn schema(&mut self) -> anyhow::Result<Option<Schema>> {
+        let topic = self.topic.as_ref().context("no topic is named")?;
+        Ok(self.encoders.get(topic, Part::Value, None).await?.map(|encoder| encoder.schema.clone()))
+    }
+
+    /// Fails if the topic of the command line neither exists nor is created.
+    pub async fn look_up_topic(&mut self) -> anyhow::Result<()> {
+        if let Some(topic) = self.topic.clone() {
+            self.target = Some(self.target_of(&topic).await?);
+        }
+        Ok(())
+    }
+
+    pub async fn push_row(&mut self, Row { line, key, json }: &Row) -> anyhow::Result<()> {
+        self.lines = *line;
+        let key = key.as_deref().or(self.arguments.key.as_deref()).map(str::as_bytes);
+        self.push_pair(key, json.as_bytes()).await.with_context(|| format!("line {line}"))
     }
 
     pub fn summary(&self) -> String {
@@ -75,7 +129,6 @@ impl<'a> Sender<'a> {
 
     pub async fn push_chunk(&mut self, mut chunk: &[u8]) -> anyhow::Result<()> {
         let mut whole = self.arguments.whole.then(|| std::mem::take(&mut chunk));
-        let mut target = None;
         let is_text = self.arguments.input_encoding() != Encoding::Bytes;
         if is_text && self.lines == 0 && !chunk.contains(&b'\n') && chunk.trim_ascii_end().contains(&b'\r') {
             output::progress("klamm: the input is one record, because CR alone ends no line");
@@ -95,35 +148,42 @@ impl<'a> Sender<'a> {
             }
             let pushed = match self.arguments.json {
                 true => self.push_json(line).await,
-                false => self.push_line(line, &mut target).await,
+                false => self.push_line(line).await,
             };
             pushed.with_context(|| format!("line {}", self.lines))?;
         }
         Ok(())
     }
 
-    /// `target` spares the lines of a chunk the search for their topic.
-    async fn push_line(
-        &mut self,
-        line: &[u8],
-        target: &mut Option<(Str, TopicHandle)>,
-    ) -> anyhow::Result<()> {
+    async fn push_line(&mut self, line: &[u8]) -> anyhow::Result<()> {
         let arguments = self.arguments;
         let (key, value) = match &arguments.key_separator {
             None => (arguments.key.as_deref().map(str::as_bytes), line),
             Some(text) => separator::split(line, text).map(|(key, value)| (Some(key), value))?,
         };
+
+        self.push_pair(key, value).await.map_err(|error| {
+            let is_cut = serde_json::from_slice::<IgnoredAny>(value).is_err_and(|error| error.is_eof());
+            match is_cut && arguments.encoding.has_schema(Part::Value) && !arguments.whole {
+                true => {
+                    anyhow!("{error:#}; each value must be on one line, and --whole reads one indented value")
+                }
+                false => error,
+            }
+        })
+    }
+
+    async fn push_pair(&mut self, key: Option<&[u8]>, value: &[u8]) -> anyhow::Result<()> {
+        let arguments = self.arguments;
         // With a schema, an empty value after a key is a tombstone, as `klamm consume` prints one.
         let has_tombstones =
             arguments.tombstones || (key.is_some() && arguments.encoding.has_schema(Part::Value));
         let value = Some(value).filter(|value| !(value.is_empty() && has_tombstones));
-        let (topic, handle) = match target {
-            Some(target) => target,
-            None => {
-                let topic = self.topic.clone().context("no topic is named")?;
-                target.insert((topic.clone(), self.handle(&topic).await?))
-            }
-        };
+        if self.target.is_none() {
+            self.look_up_topic().await?;
+        }
+        let (topic, target) = self.topic.as_ref().zip(self.target).context("no topic is named")?;
+
         let mut encoded = [None, None];
         for (part, json) in [(Part::Key, key), (Part::Value, value)] {
             if let Some(json) = json.filter(|_| arguments.encoding.has_schema(part)) {
@@ -137,7 +197,8 @@ impl<'a> Sender<'a> {
             value: encoded[1].as_deref().or(value),
             headers: &self.headers,
         };
-        push(&mut self.producer, *handle, topic, &record, self.lines)
+        target.subjects.check(topic, &record)?;
+        push(&mut self.producer, target.handle, topic, &record, self.lines)
     }
 
     async fn push_json(&mut self, line: &[u8]) -> anyhow::Result<()> {
@@ -150,7 +211,7 @@ impl<'a> Sender<'a> {
 
         let topic = self.topic.clone().or_else(|| json.topic.as_deref().map(Str::from));
         let topic = topic.context("the record has no topic; name one on the command line")?;
-        let handle = self.handle(&topic).await?;
+        let Target { handle, subjects } = self.target_of(&topic).await?;
         let encoders = &mut self.encoders;
         let key =
             encoders.field_bytes(&topic, Part::Key, &json.key, json.is_exported, &mut json.headers).await?;
@@ -167,6 +228,7 @@ impl<'a> Sender<'a> {
             value: value.as_deref().filter(|value| !(value.is_empty() && self.arguments.tombstones)),
             headers: &headers,
         };
+        subjects.check(&topic, &record)?;
         let pushed = push(&mut self.producer, handle, &topic, &record, self.lines);
         let is_own_partition = self.arguments.partition.is_none();
         pushed.map_err(
@@ -175,13 +237,22 @@ impl<'a> Sender<'a> {
     }
 
     /// A topic is looked up for its first record, so that an empty input creates none.
-    async fn handle(&mut self, topic: &Str) -> anyhow::Result<TopicHandle> {
-        self.producer.topic(topic).await.map_err(|error| match error.code() {
+    async fn target_of(&mut self, topic: &Str) -> anyhow::Result<Target> {
+        let handle = self.producer.topic(topic).await.map_err(|error| match error.code() {
             Some(ErrorCode::UnknownTopicOrPartition) => {
                 anyhow!("topic {topic} does not exist; `klamm topics create {topic}` creates it")
             }
             _ => error.into(),
-        })
+        })?;
+        Ok(Target { handle, subjects: self.subjects(topic).await })
+    }
+
+    async fn subjects(&mut self, topic: &Str) -> Subjects {
+        let Arguments { raw, encoding, connection, .. } = self.arguments;
+        if !raw && !self.subjects.contains_key(topic) {
+            self.subjects.insert(topic.clone(), Subjects::of(topic, &encoding.address, connection).await);
+        }
+        self.subjects.get(topic).copied().unwrap_or_default()
     }
 
     /// Sends the full batches, or all.

@@ -1,7 +1,7 @@
 //! The text between key and value.
 
 use crate::output;
-use anyhow::{Context, ensure};
+use anyhow::bail;
 use memchr::memmem::find;
 use serde::de::IgnoredAny;
 
@@ -17,24 +17,29 @@ pub fn warn_if_it_is_a_word(separator: &str) {
     }
 }
 
-/// Returns the key and the value.
+/// Returns the key and the value. A JSON object at the start is never cut.
 pub fn split<'a>(line: &'a [u8], separator: &str) -> anyhow::Result<(&'a [u8], &'a [u8])> {
-    let written = find(line, separator.as_bytes()).map(|at| (at, separator.len()));
-    let tab = (separator == TAB).then(|| memchr::memchr(b'\t', line)).flatten().map(|at| (at, 1));
-    let first = written.into_iter().chain(tab).min();
-    let (at, length) =
-        first.with_context(|| format!("there is no {separator:?} between key and value; {HINT}"))?;
+    let start = object_length(line).unwrap_or(0);
+    let rest = &line[start..];
+    let written = find(rest, separator.as_bytes()).map(|at| (at, separator.len()));
+    let tab = (separator == TAB).then(|| memchr::memchr(b'\t', rest)).flatten().map(|at| (at, 1));
 
-    let key = &line[..at];
-    ensure!(
-        !is_object(line) || is_object(key),
-        "the line is one JSON object, which {separator:?} would cut in two; {HINT}"
-    );
-    Ok((key, &line[at + length..]))
+    match written.into_iter().chain(tab).min() {
+        Some((at, length)) => Ok((&line[..start + at], &rest[at + length..])),
+        None if start > 0 && rest.trim_ascii().is_empty() && find(line, separator.as_bytes()).is_some() => {
+            bail!("the line is one JSON object, which {separator:?} would cut in two; {HINT}")
+        }
+        None => bail!("there is no {separator:?} between key and value; {HINT}"),
+    }
 }
 
-fn is_object(text: &[u8]) -> bool {
-    text.starts_with(b"{") && serde_json::from_slice::<IgnoredAny>(text).is_ok()
+/// Returns the length of the JSON object with which the line begins.
+fn object_length(line: &[u8]) -> Option<usize> {
+    if !line.starts_with(b"{") {
+        return None;
+    }
+    let mut values = serde_json::Deserializer::from_slice(line).into_iter::<IgnoredAny>();
+    values.next()?.ok().map(|_| values.byte_offset())
 }
 
 #[cfg(test)]
@@ -48,6 +53,7 @@ mod tests {
     fn a_line_is_cut_at_the_first_separator_but_no_json_object() {
         check(r#"ann:{"a":1}"#, ":", Some(("ann", r#"{"a":1}"#)));
         check(r#"{"a":1}|{}"#, "|", Some((r#"{"a":1}"#, "{}")));
+        check(r#"{"a":{"b":":"}}:{"c":2}"#, ":", Some((r#"{"a":{"b":":"}}"#, r#"{"c":2}"#)));
         check(r#"{"a":1} "#, " ", Some((r#"{"a":1}"#, "")));
         check(r#"{"user":"user1"}"#, "user1", None);
         check(r#"{"a":1}"#, ":", None);

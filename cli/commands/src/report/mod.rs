@@ -62,7 +62,7 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<()> {
     if arguments.file == Path::new("-") {
         return output::json(&report);
     }
-    write_secret(&arguments.file, &output::escape_lines(&format!("{report:#}\n")))?;
+    write_secret(&arguments.file, &*output::escape_lines(&format!("{report:#}\n")))?;
     output::line(format_args!(
         "Wrote {}. It has no records, passwords or keys, but it names hosts, topics, groups and users: read it before \
          you send it.",

@@ -6,6 +6,7 @@ use anyhow::{anyhow, bail};
 use serde::{Serialize, de::DeserializeOwned};
 use serde_json::{Value, json};
 use serde_saphyr::{Options, Spanned};
+use std::path::{Path, PathBuf};
 
 /// The most resources in one file.
 const DOCUMENTS_MAX: usize = 100_000;
@@ -22,6 +23,31 @@ pub struct Resource<'a> {
     line: usize,
     /// Its lines.
     text: Vec<&'a str>,
+}
+
+/// Returns the file itself, or the manifests in a folder, as `kubectl apply -f` takes them.
+pub fn files(path: &Path) -> std::io::Result<Vec<PathBuf>> {
+    if !path.is_dir() {
+        return Ok(vec![path.to_owned()]);
+    }
+
+    let mut files =
+        std::fs::read_dir(path)?.map(|entry| Ok(entry?.path())).collect::<std::io::Result<Vec<_>>>()?;
+    files.retain(|file| {
+        file.extension()
+            .is_some_and(|end| ["json", "yaml", "yml"].iter().any(|one| end.eq_ignore_ascii_case(one)))
+    });
+    files.sort();
+    Ok(files)
+}
+
+/// Like [`parse`], whose message quotes the lines around an error. These may have a password.
+pub fn parse_secret(text: &str) -> anyhow::Result<Vec<Resource<'_>>> {
+    parse(text).map_err(|error| {
+        let location = error.downcast_ref::<serde_saphyr::Error>().and_then(serde_saphyr::Error::location);
+        let place = location.map(|location| format!("line {}: ", location.line())).unwrap_or_default();
+        anyhow!("{place}this is not valid YAML, repeats a key, or is too large")
+    })
 }
 
 /// Returns the documents that are not empty.

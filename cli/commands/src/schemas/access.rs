@@ -49,6 +49,11 @@ const NO_REGISTRY: &str =
     "the brokers have no schema registry; turn it on, or name another one with --registry URL";
 
 impl Address {
+    /// Returns false if the way leads through the brokers.
+    pub fn is_named(&self, connection: &Connection) -> anyhow::Result<bool> {
+        Ok(self.registry.is_some() || connection.properties()?.contains_key("schema.registry.url"))
+    }
+
     pub fn open(&self, connection: &Connection) -> anyhow::Result<Registry> {
         let properties = connection.properties()?;
         match self.registry.as_ref().or(properties.get("schema.registry.url")) {

@@ -83,16 +83,10 @@ struct Promotion {
     #[arg(value_name = "PATTERN")]
     topics: Vec<String>,
     /// Longest wait, such as 30s or 10m
-    #[arg(long, value_name = "DURATION", default_value = "2m", value_parser = parse_wait)]
+    #[arg(long, value_name = "DURATION", default_value = "2m", value_parser = crate::duration::parse)]
     wait: Duration,
     #[command(flatten)]
     connection: Connection,
-}
-
-fn parse_wait(text: &str) -> Result<Duration, &'static str> {
-    klamm_units::parse_duration_millis(text)
-        .map(Duration::from_millis)
-        .ok_or("it takes a time such as 30s or 10m")
 }
 
 pub async fn run(arguments: Arguments) -> anyhow::Result<()> {

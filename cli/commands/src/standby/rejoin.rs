@@ -1,6 +1,6 @@
 //! `klamm standby rejoin`
 
-use super::{ASK_AGAIN_AFTER, ask, describe, parse_wait, print_list};
+use super::{ASK_AGAIN_AFTER, ask, describe, print_list};
 use crate::{
     connection::Connection,
     output::{self, Format, escape},
@@ -34,7 +34,7 @@ pub struct Arguments {
     #[arg(long)]
     force: bool,
     /// Longest wait, such as 30s or 10m
-    #[arg(long, value_name = "DURATION", default_value = "10m", value_parser = parse_wait)]
+    #[arg(long, value_name = "DURATION", default_value = "10m", value_parser = crate::duration::parse)]
     wait: Duration,
     #[command(flatten)]
     connection: Connection,

@@ -6,7 +6,7 @@ pub mod restore;
 mod trim;
 
 use crate::{
-    configs::{Changes, name_those_without_effect, parse_pair},
+    configs::{Changes, name_those_without_effect, parse_setting},
     connection::Connection,
     output::{self, Format},
 };
@@ -60,7 +60,7 @@ enum Action {
         #[arg(long, short, alias = "replication-factor")]
         replicas: Option<i16>,
         /// Setting of the topic; can be given several times
-        #[arg(long, short, value_name = "NAME=VALUE", value_parser = parse_pair)]
+        #[arg(long, short, value_name = "NAME=VALUE", value_parser = parse_setting)]
         config: Vec<(String, String)>,
         /// Succeed if the topic exists, and leave it as it is
         #[arg(long)]

@@ -36,7 +36,8 @@ pub async fn run(arguments: &Arguments, file: Option<Manifest>, mut folder: Fold
     apply(&mut deployment).await.inspect_err(|_| unfinished::report(&deployment.record.applied))?;
     let served = deployment.serve(Style::new(arguments.output, true)).await?;
     bucket::Watch::start(&deployment.wanted.manifest.cluster.spec, &deployment.folder).await;
-    if deployment.wanted.is_new || arguments.detach { served.into_result().map(drop) } else { Ok(()) }
+    let counts = deployment.wanted.is_new || arguments.detach || served.has_failed_connectors();
+    if counts { served.into_result().map(drop) } else { Ok(()) }
 }
 
 async fn apply(deployment: &mut Deployment) -> anyhow::Result<()> {

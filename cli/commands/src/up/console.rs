@@ -50,8 +50,8 @@ pub struct Targets<'a> {
     pub connect: Option<&'a str>,
     /// See [`super::workers::has_only_spare`].
     pub has_only_spare: bool,
-    /// The worker for tables, if they have their own.
-    pub tables: Option<&'a str>,
+    /// The worker of the other kind, if both run.
+    pub second_worker: Option<&'a str>,
     /// `spec.console.basePath` of the Cluster.
     pub base_path: &'a str,
     /// `spec.console.readOnly` of the Cluster.
@@ -88,7 +88,7 @@ pub async fn start(
         format!("--command-config={}", settings.display()),
         format!("--registry={}", targets.registry.unwrap_or_default()),
         format!("--connect={}", targets.connect.unwrap_or(DEFAULT_CONNECT)),
-        format!("--connect={}", targets.tables.unwrap_or_default()),
+        format!("--connect={}", targets.second_worker.unwrap_or_default()),
         format!("--connect-if-up={}", if targets.has_only_spare { DEFAULT_CONNECT } else { "" }),
         format!("--applied={}", managed::file(folder).display()),
         format!("--base-path={}", targets.base_path),

@@ -9,14 +9,16 @@ use super::{
     registry::Registry,
     sample, schemas,
     settings::{Access, broker_settings, produces_over_http},
-    topics, unfinished,
+    status, topics, unfinished,
     wanted::Wanted,
 };
 use crate::{local::Folder, output};
 use anyhow::ensure;
+use klamm_operator_api::Role;
 use klamm_plan::{connect::Settings, topic::kafka_name};
 use klamm_sdk::Cluster;
 use klamm_types::BrokerId;
+use std::collections::BTreeMap;
 
 pub struct Deployment {
     pub wanted: Wanted,
@@ -103,7 +105,9 @@ impl Deployment {
             sample::start(&self.folder).await?;
         }
         let workers = connect::apply(self).await?;
+        self.save()?;
         managed::write(self, &workers)?;
+        let [first, second] = [0, 1].map(|at| workers.workers.get(at).map(|(_, url)| url.clone()));
 
         let spec = &self.wanted.manifest.cluster.spec;
         let hosts = self.access.addresses.bootstrap(&self.wanted.cluster)?;
@@ -114,13 +118,9 @@ impl Deployment {
             bootstrap: &hosts[0],
             settings: security.map(|security| security.client_settings.as_path()),
             registry: registry.map(Registry::local_urls),
-            connect: options.connect.url().or(workers.connectors.as_deref()).or(self
-                .record
-                .origin
-                .connect
-                .as_deref()),
+            connect: options.connect.url().or(first.as_deref()).or(self.record.origin.connect.as_deref()),
             has_only_spare: super::workers::has_only_spare(&self.record),
-            tables: workers.tables.as_deref(),
+            second_worker: second.as_deref(),
             base_path: spec
                 .console
                 .as_ref()
@@ -133,7 +133,7 @@ impl Deployment {
 
         let mut endpoints = Endpoints::of_brokers(self)?;
         endpoints.console_url.clone_from(&console);
-        endpoints.connect_url.clone_from(&workers.connectors);
+        endpoints.connect_url.clone_from(&first);
         endpoints.connect_token_file =
             Some(self.folder.path.join(super::security::WORKER_TOKEN_FILE)).filter(|file| file.exists());
         // On Linux the worker knows the owner's account, and a secured one takes the users of the cluster.
@@ -149,6 +149,14 @@ impl Deployment {
             _ => None,
         };
         let is_standby = source.is_some();
+        let is_java_second = workers.workers.last().is_some_and(|(name, _)| *name == connect::JAVA);
+
+        let brokers = self.wanted.cluster.with_role(Role::Broker).map(|(_, id)| format!("broker-{id}"));
+        let mut addresses: BTreeMap<_, _> = brokers.zip(hosts[0].iter().cloned()).collect();
+        addresses.extend(registry.map(|registry| (status::REGISTRY.to_owned(), registry.urls())));
+        addresses.extend(console.clone().map(|url| (console::COMPANION.to_owned(), url)));
+        addresses.extend(workers.workers.iter().map(|(name, url)| ((*name).to_owned(), url.clone())));
+
         let produces = !is_standby && produces_over_http(&self.wanted.cluster);
         let produce_url =
             endpoints.registry_url.as_ref().filter(|_| produces).map(|url| format!("{url}/topics/TOPIC"));
@@ -156,13 +164,16 @@ impl Deployment {
             ("console", console),
             ("schema registry", registry.map(Registry::urls)),
             ("HTTP produce API", produce_url),
-            ("Connect worker", workers.connectors),
-            ("worker for tables", workers.tables),
+            ("Connect worker", first),
+            (if is_java_second { "Java worker" } else { "native worker" }, second),
             ("worker's token", needed_token.map(|file| file.display().to_string())),
             ("bucket", spec.bucket.clone().map(|bucket| bucket.url)),
             ("source", source),
             ("restored backup", super::bucket::restored(spec, &self.folder).await),
         ];
+        self.record.applied.addresses = addresses;
+        self.save()?;
+
         let manifest = &self.wanted.manifest;
         match style {
             Style::Text { is_detached } => {
@@ -198,6 +209,10 @@ pub struct Served {
 }
 
 impl Served {
+    pub fn has_failed_connectors(&self) -> bool {
+        self.connectors > 0
+    }
+
     pub fn into_result(self) -> anyhow::Result<Endpoints> {
         ensure!(!self.is_unfinished, "the cluster runs, with a file that is applied only in part");
         ensure!(

@@ -1,28 +1,30 @@
-//! The resources that `klamm up` takes: one Cluster, its Topics, Schemas, Connectors and ConsumerGroups.
+//! The resources that `klamm up` takes: one Cluster, its Topics, Schemas, Connectors and ConsumerGroups, and Secrets.
 
-use crate::resources;
-use anyhow::{Context, bail, ensure};
+use super::contents::{Contents, Origins};
+use crate::{input, resources};
+use anyhow::{Context, anyhow, bail, ensure};
+use k8s_openapi::api::core::v1::Secret;
 use klamm_operator_api::{
-    AuthenticationType, Authorization, Cluster, ClusterSpec, Connector, ConsumerGroup, GROUP, Pool, Schema,
-    Topic,
+    AuthenticationType, Authorization, Cluster, ClusterSpec, Connector, ConsumerGroup, Pool, Schema, Topic,
 };
 use klamm_plan::{
     cluster::{has_authorization, has_tls},
+    connect::as_text,
     tenancy::Tenancy,
 };
 use klamm_types::decode_text;
-use std::{collections::BTreeSet, io::Read, path::Path};
+use std::{
+    collections::BTreeSet,
+    path::{Path, PathBuf},
+};
 
 const QUICKSTART: &str = include_str!("../../../../manifests/examples/quickstart.yaml");
 
-/// Only a new temporary cluster creates them.
-pub const USERS_NOTE: &str = "resources of the kind User have no effect here; `klamm users set` creates a user, and \
-                              `klamm acls add` its permissions";
-
 pub struct Manifest {
-    /// The canonical path of the file that this call has read. Standard input and pipes have none.
-    pub path: Option<String>,
-    /// The text of the file. `None` for the quickstart.
+    /// The canonical paths of the files and directories that this call names. Standard input and pipes have none.
+    paths: Vec<String>,
+    origins: Origins,
+    /// The text of the files. `None` for the quickstart.
     pub text: Option<String>,
     /// The same for the file from which `cluster` is.
     pub cluster_text: Option<String>,
@@ -33,6 +35,7 @@ pub struct Manifest {
     pub schemas: Vec<Schema>,
     pub connectors: Vec<Connector>,
     pub groups: Vec<ConsumerGroup>,
+    pub secrets: Vec<Secret>,
     /// The Cluster asks for TLS, passwords or permissions. Its spec no longer has these fields.
     pub is_secure: bool,
     /// The parts of the file that have another effect than on Kubernetes.
@@ -45,29 +48,49 @@ impl Manifest {
         Ok(Self { text: None, cluster_text: None, ..Self::parse(QUICKSTART)? })
     }
 
-    /// `-` is standard input.
-    pub fn read(file: &Path) -> anyhow::Result<Self> {
-        let mut bytes = Vec::new();
-        let (name, outcome) = match file == Path::new("-") {
-            true => ("standard input".to_owned(), std::io::stdin().read_to_end(&mut bytes)),
-            false => (
-                file.display().to_string(),
-                std::fs::File::open(file).and_then(|mut file| file.read_to_end(&mut bytes)),
-            ),
-        };
-        outcome.with_context(|| format!("cannot read {name} (--file)"))?;
+    /// Reads files, and those in directories, as one manifest. `-` is standard input.
+    pub fn read(paths: &[PathBuf]) -> anyhow::Result<Self> {
+        let mut contents = Contents::default();
+        let mut seen = BTreeSet::new();
+        for path in paths {
+            let unreadable = |file: &Path| format!("cannot read {} (--file)", name_of(file));
+            let files = resources::files(path).with_context(|| unreadable(path))?;
+            ensure!(!files.is_empty(), "{} has no .yaml, .yml or .json file (--file)", path.display());
 
-        let manifest =
-            decode_text(&bytes).map_err(Into::into).and_then(|text| Self::parse(&text)).context(name)?;
-        let path = klamm_world::real::platform::canonical(file).ok();
-        let path = path.filter(|path| file != Path::new("-") && path.is_file());
-        Ok(Self { path: path.map(|path| path.display().to_string()), ..manifest })
+            for file in files {
+                let origin = canonical(&file);
+                if origin.clone().is_some_and(|origin| !seen.insert(origin)) {
+                    continue;
+                }
+                let bytes = input::read(&file).with_context(|| unreadable(&file))?;
+                let text = decode_text(&bytes).with_context(|| name_of(&file))?;
+                contents.add(&text, origin.as_deref()).with_context(|| name_of(&file))?;
+            }
+        }
+
+        let names: Vec<String> = paths.iter().map(|path| name_of(path)).collect();
+        let manifest = Self::new(contents).context(names.join(", "))?;
+        Ok(Self { paths: paths.iter().filter_map(|path| canonical(path)).collect(), ..manifest })
     }
 
-    /// The name of a new file in messages.
-    pub fn title(&self) -> &str {
-        let unnamed = if self.text.is_some() { "the file from standard input" } else { "the quickstart" };
-        self.path.as_deref().unwrap_or(unnamed)
+    /// The name of the new files in messages.
+    pub fn title(&self) -> String {
+        match (self.paths.as_slice(), &self.text) {
+            ([], Some(_)) => "the file from standard input".to_owned(),
+            ([], None) => "the quickstart".to_owned(),
+            (paths, _) => paths.join(", "),
+        }
+    }
+
+    /// Returns the canonical path of the file with this resource.
+    pub fn origin(&self, kind: &str, name: Option<&String>) -> Option<String> {
+        self.origins.get(&(kind.to_owned(), name?.clone())).cloned()
+    }
+
+    /// Returns true if this call names the file at this canonical path or its directory, which may have lost it.
+    pub fn covers(&self, file: &str) -> bool {
+        let is_named = |path: &String| path == file || Path::new(file).parent() == Some(Path::new(path));
+        self.paths.iter().any(is_named) || self.origins.values().any(|origin| origin == file)
     }
 
     /// The name of the Cluster.
@@ -87,66 +110,32 @@ impl Manifest {
             .map_or(0, |cluster| cluster.brokers().count())
     }
 
-    /// Parses YAML documents. Resources that only Kubernetes can run are left out with a note.
     pub fn parse(text: &str) -> anyhow::Result<Self> {
-        let (mut cluster, mut topics, mut notes) = (None, Vec::<Topic>::new(), BTreeSet::new());
-        let (mut schemas, mut connectors) = (Vec::<Schema>::new(), Vec::<Connector>::new());
-        let mut groups = Vec::<ConsumerGroup>::new();
-        let mut cluster_of_users = None;
-        for resource in resources::parse(text)? {
-            let (version, kind, name) = (resource.api_version(), resource.kind(), resource.name());
-            let remark = match (version.split('/').next() == Some(GROUP), kind) {
-                (true, "Cluster") if cluster.is_none() => {
-                    cluster = Some(resource.read::<Cluster>()?);
-                    continue;
-                }
-                (true, "Cluster") => bail!("{name} is a second Cluster; `klamm up` starts only one"),
-                (true, "Topic") => {
-                    topics.push(resource.read()?);
-                    continue;
-                }
-                (true, "Schema") => {
-                    schemas.push(resource.read()?);
-                    continue;
-                }
-                (true, "ConsumerGroup") => {
-                    groups.push(resource.read()?);
-                    continue;
-                }
-                (true, "User") => {
-                    cluster_of_users =
-                        resource.into_value()["spec"]["clusterRef"]["name"].as_str().map(String::from);
-                    notes.insert(USERS_NOTE.to_owned());
-                    continue;
-                }
-                (true, "Connector") => {
-                    connectors.push(resource.read()?);
-                    continue;
-                }
-                (true, _) | (false, "" | "Cluster" | "Topic") => {
-                    bail!(
-                        "{kind} {name} of {version}: `klamm up` takes one Cluster and its Topics of {GROUP}/v1alpha1"
-                    )
-                }
-                (false, _) => "they need Kubernetes",
-            };
-            notes.insert(format!("resources of the kind {kind} have no effect here; {remark}"));
-        }
+        let mut contents = Contents::default();
+        contents.add(text, None)?;
+        Self::new(contents)
+    }
+
+    fn new(contents: Contents) -> anyhow::Result<Self> {
+        let named = contents.named_cluster().cloned();
+        let Contents {
+            text, origins, cluster, topics, schemas, connectors, groups, secrets, mut notes, ..
+        } = contents;
+
         let has_cluster = cluster.is_some();
-        let named = (topics.iter().map(|topic| &topic.spec.cluster_ref.name))
-            .chain(schemas.iter().map(|schema| &schema.spec.cluster_ref.name))
-            .chain(connectors.iter().map(|connector| &connector.spec.cluster_ref.name))
-            .chain(groups.iter().map(|group| &group.spec.cluster_ref.name))
-            .chain(&cluster_of_users)
-            .next();
         let mut cluster = match (cluster, named) {
             (Some(cluster), _) => cluster,
             (None, Some(name)) => {
-                notes.insert(default_cluster_note(name));
-                Cluster::new(name, ClusterSpec::default())
+                notes.insert(default_cluster_note(&name));
+                Cluster::new(&name, ClusterSpec::default())
             }
-            (None, None) => bail!("the file has neither a Cluster nor a Topic"),
+            (None, None) if secrets.is_empty() => bail!("the file has neither a Cluster nor a Topic"),
+            (None, None) => bail!("a Secret names no Cluster; add the file of its Connector with another -f"),
         };
+        if secrets.iter().any(|secret| !is_read(secret, &connectors, &topics)) {
+            let note = "resources of the kind Secret serve only Connectors and catalogs here";
+            notes.insert(note.to_owned());
+        }
         let has_tables = topics.iter().any(|topic| topic.spec.table.is_some());
         check_connectors(&cluster, has_tables, &connectors, &mut notes)?;
         note_storage(&cluster, &mut notes);
@@ -165,9 +154,10 @@ impl Manifest {
         if has_cluster {
             topics.iter().try_for_each(|topic| check_tenant(&cluster, topic))?;
         }
-        let text = Some(text.to_owned());
+        let text = Some(text);
         Ok(Self {
-            path: None,
+            paths: Vec::new(),
+            origins,
             cluster_text: text.clone(),
             text,
             has_cluster,
@@ -176,6 +166,7 @@ impl Manifest {
             schemas,
             connectors,
             groups,
+            secrets,
             is_secure,
             notes,
         })
@@ -202,6 +193,25 @@ impl Manifest {
         }
         Ok(())
     }
+}
+
+fn name_of(path: &Path) -> String {
+    if path == Path::new("-") { "standard input".to_owned() } else { path.display().to_string() }
+}
+
+fn canonical(path: &Path) -> Option<String> {
+    let found = klamm_world::real::platform::canonical(path).ok();
+    let found = found.filter(|found| path != Path::new("-") && (found.is_file() || found.is_dir()));
+    found.map(|found| found.display().to_string())
+}
+
+fn is_read(secret: &Secret, connectors: &[Connector], topics: &[Topic]) -> bool {
+    let settings = connectors.iter().flat_map(|connector| connector.spec.secret_config.iter().flatten());
+    let catalogs =
+        topics.iter().filter_map(|topic| topic.spec.table.as_ref()?.catalog.as_ref()?.secret_ref.as_ref());
+
+    let mut names = settings.map(|one| &one.secret_key_ref.name).chain(catalogs.map(|one| &one.name));
+    names.any(|name| Some(name) == secret.metadata.name.as_ref())
 }
 
 fn note_storage(cluster: &Cluster, notes: &mut BTreeSet<String>) {
@@ -232,7 +242,11 @@ fn check_connectors(
             bail!("Connector {name}: spec.clusterRef.name is {of}, but the Cluster is {own}");
         }
         ensure!(names.insert(name), "the file has two Connectors named {name}");
-        super::connect::Definition::new(connector, Default::default())?;
+        as_text(&format!("Connector {name}: spec.config"), connector.spec.config.as_ref())
+            .map_err(|refusal| anyhow!(refusal.message))?;
+        if connector.spec.worker_resources.is_some() {
+            notes.insert("spec.workerResources has no effect here".to_owned());
+        }
     }
     let note = match &cluster.spec.connect {
         Some(_) if connectors.is_empty() && !has_tables => {
@@ -240,9 +254,6 @@ fn check_connectors(
         }
         Some(pool) if pool.image.is_some() || pool.plugins.is_some() || pool.volumes.is_some() => {
             "the image, plug-ins and volumes of spec.connect need Kubernetes; CLASSPATH adds jars to the local worker"
-        }
-        Some(pool) if pool.native.as_ref().is_some_and(|native| native.config.is_some()) => {
-            "spec.connect.native.config has no effect here; the local worker takes spec.connect.config"
         }
         _ => return Ok(()),
     };
@@ -358,6 +369,10 @@ mod tests {
             &format!("{CLUSTER}{tenant}"),
             "Topic t: spec.tenants of the Cluster does not name the namespace shop",
         );
+        let secret = "---\napiVersion: v1\nkind: Secret\nmetadata: {name: s}\n";
+        check(secret, "a Secret names no Cluster");
+        check(&format!("{CLUSTER}{secret}data: {{a: no base64}}"), "Secret s: data must be Base64");
+        check(&format!("{CLUSTER}{secret}stringData: {{a: \"tea}}"), "this is not valid YAML");
         check("kind: Pod", "the file has neither a Cluster nor a Topic");
         check(&topic("a").replace("klamm.dev", "klam.dev"), "Topic t of klam.dev/v1alpha1: `klamm up` takes");
         check(&topic("a").replace("Topic", "Topik"), "Topik t of klamm.dev/v1alpha1: `klamm up` takes");
@@ -382,7 +397,7 @@ mod tests {
     fn examples_start_and_say_what_differs() {
         let check = |name: &str, is_secure: bool, notes: usize| {
             let file = format!("{}/../../manifests/examples/{name}.yaml", env!("CARGO_MANIFEST_DIR"));
-            let manifest = Manifest::read(Path::new(&file)).unwrap();
+            let manifest = Manifest::read(&[file.into()]).unwrap();
             super::super::validate(&manifest).unwrap();
             assert_eq!(
                 (manifest.is_secure, manifest.notes.len()),
@@ -431,7 +446,7 @@ mod tests {
         ] {
             let file = format!("{}/../../manifests/examples/{name}.yaml", env!("CARGO_MANIFEST_DIR"));
             let error =
-                super::super::validate(&Manifest::read(Path::new(&file)).unwrap()).unwrap_err().to_string();
+                super::super::validate(&Manifest::read(&[file.into()]).unwrap()).unwrap_err().to_string();
             assert!(error.starts_with(expected) && error.contains(" Kubernetes"), "{name}: {error}");
         }
     }

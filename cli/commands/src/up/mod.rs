@@ -11,12 +11,14 @@ mod bucket;
 mod change;
 mod connect;
 mod console;
+mod contents;
 mod deployment;
 mod endpoints;
 pub(crate) mod features;
 mod groups;
 mod growth;
 mod inheritance;
+pub mod logs;
 mod managed;
 mod manifest;
 mod oauth;
@@ -34,6 +36,7 @@ mod security;
 mod settings;
 mod standby;
 mod start;
+pub mod status;
 pub mod temporary;
 mod topics;
 mod unfinished;
@@ -41,7 +44,8 @@ mod wanted;
 mod watch;
 mod workers;
 
-pub use workers::{WorkerAddress, token_for, workers_of};
+pub use connect::Expected;
+pub use workers::{WorkerAddress, token_for, workers_in, workers_of};
 
 use crate::{
     local::{Companion, DataFolder, Folder, Lock, stop_orphans},
@@ -70,11 +74,11 @@ pub struct Arguments {
     // It comes first, because the other fields take their values out of clap's matches.
     #[command(flatten)]
     given: options::Given,
-    /// YAML file with a Cluster, its Topics, Schemas, Connectors and ConsumerGroups, as for `kubectl apply`; - is
-    /// standard input. A running cluster takes its changes [default: the last file, else three brokers and the
-    /// topic hello]
-    #[arg(long, short, value_name = "FILE")]
-    file: Option<PathBuf>,
+    /// YAML files, or directories of them, with a Cluster, its Topics, Schemas, Connectors, Secrets and ConsumerGroups,
+    /// as for `kubectl apply`; - is standard input. A running cluster takes their changes [default: the last files,
+    /// else three brokers and the topic hello]
+    #[arg(long, short, value_name = "FILE", num_args = 1..)]
+    file: Vec<PathBuf>,
     /// Return as soon as the cluster is ready, and leave it running until `klamm down`
     #[arg(long, short)]
     detach: bool,
@@ -111,7 +115,7 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<()> {
     }
 
     note_ignored_variables();
-    let file = arguments.file.as_deref().map(Manifest::read).transpose()?;
+    let file = (!arguments.file.is_empty()).then(|| Manifest::read(&arguments.file)).transpose()?;
     let path = match &file {
         Some(manifest) => {
             check_name(manifest)?;
@@ -138,7 +142,7 @@ async fn start_broker(arguments: &Arguments, id: BrokerId) -> anyhow::Result<()>
     let options = serde_json::json!(arguments.options);
     let has_options = arguments.given.typed.iter().any(|id| options.get(id).is_some());
     ensure!(
-        !has_options && !arguments.temporary && arguments.file.is_none(),
+        !has_options && !arguments.temporary && arguments.file.is_empty(),
         "--start-broker changes nothing else"
     );
 

@@ -1,7 +1,7 @@
 //! `--set` and `--topic`: broker settings and topics without a file.
 
 use super::{brokers, deployment::Deployment, manifest::Manifest, topics, validate};
-use crate::{configs::parse_pair, output};
+use crate::{configs::parse_setting, output};
 use anyhow::{Context, anyhow, bail, ensure};
 use clap::Args;
 use klamm_client::ClientError;
@@ -18,7 +18,7 @@ use std::collections::BTreeMap;
 #[group(id = "override-options")]
 pub struct Options {
     /// Broker setting, which overrides that of the file; can be given several times
-    #[arg(long, value_name = "NAME=VALUE", value_parser = parse_pair)]
+    #[arg(long, value_name = "NAME=VALUE", value_parser = parse_setting)]
     set: Vec<(String, String)>,
     /// Topic to create, by default with num.partitions; can be given several times
     #[arg(long, value_name = "NAME[:PARTITIONS]", value_parser = parse_topic)]

@@ -45,7 +45,7 @@ pub fn choose_free(options: &mut Options, cluster: &ValidatedCluster) -> anyhow:
     for (port, host, offsets) in [
         (&mut options.registry.registry_port, listen, registries),
         (&mut options.console.console_port, listen, vec![0]),
-        (&mut options.connect.connect_port, Ipv4Addr::LOCALHOST.into(), vec![0, 1]), // tables may have a worker too
+        (&mut options.connect.connect_port, Ipv4Addr::LOCALHOST.into(), vec![0, 1]), // a worker of each kind
     ] {
         if *port == 0 {
             *port = free_ports(host, &offsets)?;

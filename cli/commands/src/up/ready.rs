@@ -39,7 +39,8 @@ pub fn message(
 ) -> String {
     let addresses = &hosts[0];
     let cluster = manifest.cluster.metadata.name.as_deref().unwrap_or_default();
-    let topic = manifest.topics.first().map_or_else(|| "my-topic".to_owned(), klamm_plan::topic::kafka_name);
+    // A line of text could fail the consumers of any other topic.
+    let topic = "hello";
     let klamm = program();
     let down = folder.down_command().replacen("klamm", &klamm, 1);
     let stop = if detached { format!("`{down}`") } else { "Ctrl-C".to_owned() };
@@ -49,7 +50,7 @@ pub fn message(
     let is_default = addresses[0] == "localhost:9092" && !has_other_default;
     let all = addresses.join(",");
     let bootstrap = if is_default { String::new() } else { format!(" -b {all}") };
-    let create = match manifest.topics.is_empty() {
+    let create = match manifest.topics.iter().all(|one| klamm_plan::topic::kafka_name(one) != topic) {
         true => format!("  {klamm} topics create {topic} --if-not-exists{bootstrap}\n"),
         false => String::new(),
     };
@@ -62,10 +63,10 @@ pub fn message(
         }
         None if is_standby => status,
         Some(security) => {
-            secure_commands(&klamm, &all, &bootstrap, &topic, &create, &security.client_settings)
+            secure_commands(&klamm, &all, &bootstrap, topic, &create, &security.client_settings)
                 + &logins(&all, &format!("-C -t {topic} -e"), security, has_sso)
         }
-        None => create + &commands(&klamm, &all, &bootstrap, &topic),
+        None => create + &commands(&klamm, &all, &bootstrap, topic),
     };
     let others = hosts[1..].iter().map(|addresses| format!("It is also at {}\n", addresses.join(",")));
     let services =

@@ -53,6 +53,9 @@ pub struct Applied {
     /// The tables that were in the cluster's folder before it got a bucket.
     pub local_tables: BTreeSet<String>,
     pub connect: connect::Applied,
+    pub expected: connect::Expected,
+    /// The addresses that the last call has printed, by the names of `klamm status`.
+    pub addresses: BTreeMap<String, String>,
 }
 
 impl Record {

@@ -7,8 +7,7 @@ use crate::output;
 pub fn begin(deployment: &mut Deployment) -> anyhow::Result<()> {
     let manifest = &deployment.wanted.manifest;
     if deployment.wanted.is_new {
-        *deployment.record.applied.unfinished.entry(manifest.title().to_owned()).or_default() |=
-            manifest.has_cluster;
+        *deployment.record.applied.unfinished.entry(manifest.title()).or_default() |= manifest.has_cluster;
     }
     deployment.save()
 }
@@ -20,7 +19,7 @@ pub async fn finish(deployment: &mut Deployment) -> anyhow::Result<()> {
     if deployment.wanted.is_new {
         // A file with the Cluster replaces all others. One without it replaces only itself.
         left.retain(|title, had_cluster| {
-            !manifest.has_cluster && (*had_cluster || title != manifest.title())
+            !manifest.has_cluster && (*had_cluster || *title != manifest.title())
         });
     }
 

@@ -24,8 +24,9 @@ pub use demand::{recorded_pool, requested_pools};
 pub use names::{PoolNames, REST_PORT};
 pub use observed::{Observed, ObservedObject, Settings, Worker};
 pub use permissions::is_sink;
-pub use secrets::{Secrets, index_reference, reference, secret_names};
-pub use settings::{as_text, properties};
+pub use registry::converters as registry_converters;
+pub use secrets::{Secrets, file as secret_file, index_reference, reference, secret_names};
+pub use settings::{add_provider, as_text, properties};
 pub use status::unread_status;
 pub use tenant::Tenant;
 

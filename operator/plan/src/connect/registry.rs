@@ -14,7 +14,8 @@ const CONVERTERS: [&str; 3] = [
 ];
 
 /// Returns the prefixes of the converters in `settings` that use a registry.
-pub(crate) fn converters(settings: &Settings) -> Vec<String> {
+#[must_use]
+pub fn converters(settings: &Settings) -> Vec<String> {
     let uses_registry = |key: &&str| {
         settings.get(*key).map(|name| name.trim()).is_some_and(|name| {
             let short = |class: &'static str| class.rsplit('.').next().unwrap_or(class);

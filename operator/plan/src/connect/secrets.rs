@@ -61,7 +61,9 @@ pub(super) fn salted_hash(secrets: &Secrets, name: &str, key: &str) -> String {
 }
 
 /// Returns the name and the content of the file for a value.
-pub(crate) fn file(
+/// # Errors
+/// Refuses a missing Secret or key, and a value that is no short text.
+pub fn file(
     secrets: &Secrets,
     connector: &Connector,
     source: &SecretKeyRef,

@@ -139,7 +139,8 @@ pub(super) fn worker(
     settings
 }
 
-fn add_provider(settings: &mut Settings, name: &str, class: &str, (parameter, limit): (&str, &str)) {
+/// Adds one of Kafka's config providers to the settings of a worker, with the parameter that limits it.
+pub fn add_provider(settings: &mut Settings, name: &str, class: &str, (parameter, limit): (&str, &str)) {
     let all = settings.entry("config.providers".to_owned()).or_default();
     *all = if all.is_empty() { name.to_owned() } else { format!("{all},{name}") };
     settings.insert(

@@ -15,7 +15,7 @@ pub use health::check_health;
 pub use instance::{Assignment, Goal, Instance, Progress};
 pub use placement::pool;
 pub use repetition::Repetition;
-pub use settings::topic_creation;
+pub use settings::{lacks_history_servers, own_settings, schema_history, topic_creation};
 pub use status::{Report, report};
 pub use traces::root_cause;
 pub use validation::Validation;

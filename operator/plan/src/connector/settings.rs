@@ -14,7 +14,7 @@ use crate::{
     },
     table,
 };
-use klamm_operator_api::{Cluster, CredentialType, TargetState, WorkerKind};
+use klamm_operator_api::{Cluster, Connector, CredentialType, SecretSetting, TargetState, WorkerKind};
 
 const HISTORY_SERVERS: &str = "schema.history.internal.kafka.bootstrap.servers";
 
@@ -44,7 +44,7 @@ pub(super) fn desired(observed: &Observed, cluster: &Cluster, pool: WorkerKind) 
         let message =
             "spec.workerResources is only for tenants; set the resources in spec.connect of the Cluster";
         return Err(Refusal::new(Reason::InvalidSpec, message).into());
-    } else if settings.contains_key(HISTORY_TOPIC) && !settings.contains_key(HISTORY_SERVERS) {
+    } else if lacks_history_servers(&settings) {
         let pool = ValidatedPool::new(cluster, tenant, pool)?;
         defaults.extend(schema_history(client(&pool, &observed.secrets)?));
     }
@@ -75,18 +75,33 @@ pub fn topic_creation(settings: &Settings) -> Settings {
 }
 
 fn of_spec(observed: &Observed) -> Result<Settings, Refusal> {
-    let (spec, name) = (&observed.connector.spec, observed.connector.metadata.name.clone());
+    let spec = &observed.connector.spec;
+    let config = as_text("spec.config", spec.config.as_ref())?;
+    config.iter().try_for_each(|(key, value)| files::check(&spec.class, key, value))?;
+
+    own_settings(&observed.connector, |setting| {
+        let (file, value) = secrets::file(&observed.secrets, &observed.connector, &setting.secret_key_ref)?;
+        files::check(&spec.class, &setting.key, &value)?;
+        Ok(secrets::reference(&file))
+    })
+}
+
+/// Returns the settings that the Connector itself has. `refer` returns the text that stands for a secret.
+/// # Errors
+/// Refuses a setting with two values, and what `refer` refuses.
+pub fn own_settings(
+    connector: &Connector,
+    mut refer: impl FnMut(&SecretSetting) -> Result<String, Refusal>,
+) -> Result<Settings, Refusal> {
+    let (spec, name) = (&connector.spec, connector.metadata.name.clone());
     let mut settings = as_text("spec.config", spec.config.as_ref())?;
-    settings.iter().try_for_each(|(key, value)| files::check(&spec.class, key, value))?;
     let mut own = vec![
         ("name", "metadata.name", name.unwrap_or_default()),
         ("connector.class", "spec.class", spec.class.clone()),
     ];
     own.extend(spec.tasks_max.map(|count| ("tasks.max", "spec.tasksMax", count.to_string())));
     for setting in spec.secret_config.iter().flatten() {
-        let (file, value) = secrets::file(&observed.secrets, &observed.connector, &setting.secret_key_ref)?;
-        files::check(&spec.class, &setting.key, &value)?;
-        own.push((&setting.key, "spec.secretConfig", secrets::reference(&file)));
+        own.push((&setting.key, "spec.secretConfig", refer(setting)?));
     }
     for (key, field, value) in own {
         if settings.insert(key.to_owned(), value.clone()).is_some_and(|other| other != value) {
@@ -134,8 +149,15 @@ fn check_foreign_servers(
     Ok(())
 }
 
+/// Returns true if the connector needs [`schema_history`].
+#[must_use]
+pub fn lacks_history_servers(settings: &Settings) -> bool {
+    settings.contains_key(HISTORY_TOPIC) && !settings.contains_key(HISTORY_SERVERS)
+}
+
 /// Debezium's schema history has its own clients, which do not get the worker's settings.
-fn schema_history(mut client: Settings) -> Settings {
+#[must_use]
+pub fn schema_history(mut client: Settings) -> Settings {
     let servers = client.remove("bootstrap.servers").map(|servers| (HISTORY_SERVERS.to_owned(), servers));
     let of_role = |role| {
         client

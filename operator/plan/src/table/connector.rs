@@ -20,6 +20,7 @@ use std::collections::BTreeSet;
 pub const CLASS: &str = "klamm.TableSink";
 
 const COMPONENT: &str = "table";
+const CATALOG_FIELD: &str = "spec.table.catalog.secretRef";
 
 /// The logins that the Secret of a catalog can have. Each is the end of a setting's name.
 const CATALOG_KEYS: [&str; 2] = ["credential", "token"];
@@ -162,8 +163,13 @@ fn keys<'a>(observed: &'a Observed, field: &str, secret: &str) -> Result<&'a BTr
 }
 
 fn catalog_login(observed: &Observed, secret: &str) -> Result<Value, Refusal> {
-    let field = "spec.table.catalog.secretRef";
-    let found = keys(observed, field, secret)?;
+    catalog_secret_config(secret, keys(observed, CATALOG_FIELD, secret)?)
+}
+
+/// Returns `spec.secretConfig` for the Secret of a catalog, which has the keys `found`.
+/// # Errors
+/// Refuses a Secret without a login.
+pub fn catalog_secret_config(secret: &str, found: &BTreeSet<String>) -> Result<Value, Refusal> {
     let login = CATALOG_KEYS.into_iter().find(|key| found.contains(*key));
     let properties = found.iter().filter(|key| CATALOG_PREFIXES.iter().any(|prefix| key.starts_with(prefix)));
 
@@ -175,7 +181,7 @@ fn catalog_login(observed: &Observed, secret: &str) -> Result<Value, Refusal> {
     if settings.is_empty() {
         let problem =
             "has neither the key token nor the key credential, nor a property such as rest.access-key-id";
-        return Err(unusable(field, secret, problem));
+        return Err(unusable(CATALOG_FIELD, secret, problem));
     }
     Ok(settings.into())
 }

@@ -5,7 +5,9 @@ mod connector;
 mod place;
 mod status;
 
-pub use connector::{CLASS, connector_name, is_class, is_derived, secret_names, settings};
+pub use connector::{
+    CLASS, catalog_secret_config, connector_name, is_class, is_derived, secret_names, settings,
+};
 pub(crate) use place::is_same;
 pub use status::{Figures, Reading};
 

@@ -2,16 +2,16 @@
 
 use super::resource::{GROUP, is_policy_for_strimzi};
 use crate::{plan::kubectl::Kubectl, resources};
-use anyhow::{Context, anyhow, ensure};
+use anyhow::{Context, ensure};
 use klamm_types::decode_text;
 use serde_json::{Value, json};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 /// Resources that name no namespace get `namespace`.
 pub fn of_files(paths: &[PathBuf], namespace: Option<&str>) -> anyhow::Result<Vec<Value>> {
     let mut documents = Vec::new();
     for path in paths {
-        for file in files(path).with_context(|| path.display().to_string())? {
+        for file in resources::files(path).with_context(|| path.display().to_string())? {
             let bytes = crate::input::read(&file);
             let parsed = bytes.map_err(anyhow::Error::from).and_then(|bytes| parse(&bytes));
             documents.extend(parsed.with_context(|| file.display().to_string())?);
@@ -26,30 +26,9 @@ pub fn of_files(paths: &[PathBuf], namespace: Option<&str>) -> anyhow::Result<Ve
     Ok(documents)
 }
 
-/// Returns the file itself, or the manifests in a folder, as `kubectl apply -f` takes them.
-fn files(path: &Path) -> std::io::Result<Vec<PathBuf>> {
-    if !path.is_dir() {
-        return Ok(vec![path.to_owned()]);
-    }
-
-    let mut files =
-        std::fs::read_dir(path)?.map(|entry| Ok(entry?.path())).collect::<std::io::Result<Vec<_>>>()?;
-    files.retain(|file| {
-        file.extension()
-            .is_some_and(|end| ["json", "yaml", "yml"].iter().any(|one| end.eq_ignore_ascii_case(one)))
-    });
-    files.sort();
-    Ok(files)
-}
-
 pub fn parse(bytes: &[u8]) -> anyhow::Result<Vec<Value>> {
     let text = decode_text(bytes)?;
-    // The parser's own message quotes the lines around the error, which may have a password.
-    let resources = resources::parse(&text).map_err(|error| {
-        let location = error.downcast_ref::<serde_saphyr::Error>().and_then(serde_saphyr::Error::location);
-        let place = location.map(|location| format!("line {}: ", location.line())).unwrap_or_default();
-        anyhow!("{place}this is not valid YAML, repeats a key, or is too large")
-    })?;
+    let resources = resources::parse_secret(&text)?;
 
     let documents: Vec<Value> = resources.into_iter().flat_map(|one| unlisted(one.into_value())).collect();
     ensure!(

@@ -1,15 +1,30 @@
 //! Creates, changes and removes the connectors of the file, and no others. A worker keeps their offsets by name.
 
 use super::{
+    JAVA, NATIVE,
     definition::{Definition, Entry},
     rest::Rest,
     status::announce,
-    worker::Worker,
+    worker::{Process, Worker},
 };
 use crate::{output, up::deployment::Deployment};
-use anyhow::{Context, ensure};
+use anyhow::{Context, anyhow, ensure};
 use klamm_plan::connector::{Goal, Instance, Step};
 use std::collections::BTreeMap;
+
+/// Fails if a name of the files is that of somebody else's connector in either worker. A move would take its offsets.
+pub async fn check_owners(deployment: &Deployment, entries: &[Entry]) -> anyhow::Result<()> {
+    for name in [NATIVE, JAVA] {
+        let Some(process) = Process::running(deployment, name) else { continue };
+        let all = process.rest(deployment)?.connectors().await?;
+        let sent = &deployment.record.applied.connect[name].connectors;
+        for entry in entries.iter().filter(|entry| entry.is_new) {
+            check_owner(entry, all.get(&entry.name), sent.get(&entry.name))
+                .with_context(|| entry.title.clone())?;
+        }
+    }
+    Ok(())
+}
 
 /// Fails for a connector that the worker would refuse.
 pub async fn check(deployment: &Deployment, worker: &Worker, rest: &Rest) -> anyhow::Result<()> {
@@ -23,12 +38,23 @@ pub async fn check(deployment: &Deployment, worker: &Worker, rest: &Rest) -> any
         let is_changed = found.is_none_or(|found| !found.has_settings(&entry.definition.config));
         // New settings of the worker may be what makes the connector valid.
         if is_changed && !worker.must_start(deployment) {
-            announce(&entry.title, rest.validate(&entry.definition.config))
-                .await
-                .with_context(|| entry.title.clone())?;
+            announce(&entry.title, rest.validate(&entry.definition.config)).await.map_err(|error| {
+                anyhow!("{}: {}", entry.title, entry.without_secrets(explain(entry, error)))
+            })?;
         }
     }
     Ok(())
+}
+
+/// Kafka's message for a missing class lists all others, and no remedy.
+fn explain(entry: &Entry, error: anyhow::Error) -> anyhow::Error {
+    if !error.to_string().contains("Failed to find any class") {
+        return error;
+    }
+    anyhow!(
+        "its worker has no class {}; a plug-in needs Java's worker, and a directory in plugin.path of spec.connect.config",
+        entry.definition.class()
+    )
 }
 
 fn check_owner(entry: &Entry, found: Option<&Instance>, last: Option<&Definition>) -> anyhow::Result<()> {
@@ -52,7 +78,7 @@ pub async fn apply(
 
     // Removals come first, so that a renamed connector never runs twice.
     let mut removed = worker.applied(deployment).connectors.clone();
-    for entry in Entry::all(deployment)? {
+    for entry in Entry::all(deployment) {
         removed.remove(&entry.name);
     }
     for (name, last) in removed {
@@ -68,7 +94,7 @@ pub async fn apply(
         let sent = &mut worker.applied(deployment).connectors;
         match announce(&entry.title, send(rest, entry, all.get(&entry.name), sent.get(&entry.name))).await {
             Ok(()) => drop(sent.insert(entry.name.clone(), entry.definition.clone())),
-            Err(error) => drop(failures.insert(entry.name.clone(), entry.failure(error))),
+            Err(error) => drop(failures.insert(entry.name.clone(), entry.failure(explain(entry, error)))),
         }
     }
     deployment.save()?;

@@ -2,7 +2,7 @@
 //! (docs/internals/local-clusters.md).
 
 use super::{
-    DEFAULT_PORT, MAIN,
+    DEFAULT_PORT, NATIVE,
     worker::{Process, is_free},
 };
 use crate::{
@@ -35,11 +35,11 @@ pub fn port(deployment: &Deployment) -> anyhow::Result<u16> {
     if options.is_port_given {
         return Ok(options.connect_port);
     }
-    if let Some(running) = Process::running(deployment, MAIN) {
+    if let Some(running) = Process::running(deployment, NATIVE) {
         return Ok(running.port);
     }
 
-    match deployment.record.applied.connect.get(MAIN).and_then(|worker| worker.process.as_ref()) {
+    match deployment.record.applied.connect.get(NATIVE).and_then(|worker| worker.process.as_ref()) {
         Some(last) if last.port != DEFAULT_PORT && is_free(last.port) => Ok(last.port),
         _ => free_port(),
     }
@@ -58,13 +58,14 @@ pub async fn start_deferred(deployment: &mut Deployment, record: Option<Record>)
     // A `klamm up` that has changed the cluster meanwhile defers nothing, and its changes must stay.
     let _lock = Lock::acquire(&deployment.folder.path).await?;
     let is_unchanged = json!(Record::read(&deployment.folder.path)?) == json!(record);
-    if !is_unchanged || !deployment.folder.has_supervisor() || Process::running(deployment, MAIN).is_some() {
+    if !is_unchanged || !deployment.folder.has_supervisor() || Process::running(deployment, NATIVE).is_some()
+    {
         return Ok(());
     }
 
     deployment.folder.reload()?;
     Box::pin(deployment.serve(Style::Silent)).await?;
-    if let Some(worker) = Process::running(deployment, MAIN) {
+    if let Some(worker) = Process::running(deployment, NATIVE) {
         output::progress(format_args!("the Connect worker is at http://localhost:{}", worker.port));
     }
     Ok(())

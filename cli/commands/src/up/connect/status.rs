@@ -88,7 +88,9 @@ pub async fn report(rest: &Rest, client: &Cluster, entries: &[&Entry]) -> anyhow
         match verdict {
             Verdict::Reached(state) => output::progress(success(entry, state)),
             Verdict::Starting(cause) => output::progress(format_args!("{} waits: {cause}", entry.title)),
-            Verdict::Retrying(cause) => output::progress(format_args!("{} waits: {cause}", entry.title)),
+            Verdict::Retrying(cause) => {
+                output::progress(format_args!("{} waits: {}", entry.title, entry.without_secrets(cause)));
+            }
             Verdict::Failed(cause) => failures.push(entry.failure(cause)),
         }
     }

@@ -1,13 +1,10 @@
 //! The tables of a local cluster, as Connectors of its worker.
 
-use super::definition::Obstacle;
 use crate::{local::Folder, up::deployment::Deployment};
-use anyhow::Context;
+use anyhow::{Context, ensure};
 use klamm_operator_api::{Config, Connector, ConnectorSpec, Topic};
-use klamm_plan::{connect::Settings, table, topic::kafka_name};
+use klamm_plan::{table, topic::kafka_name};
 use std::{collections::BTreeSet, io::ErrorKind};
-
-const REGISTRY_URL: &str = "schema.registry.url";
 
 /// The names of the tables in the cluster's folder.
 pub fn local_tables(folder: &Folder) -> anyhow::Result<BTreeSet<String>> {
@@ -57,39 +54,34 @@ pub fn connector(deployment: &Deployment, topic: &Topic) -> Option<(Connector, S
     Some((Connector::new(&table::connector_name(manifest.name(), &name), spec), place))
 }
 
-/// Returns the reason why the table of this Topic cannot run here.
-pub fn obstacle(deployment: &Deployment, topic: &Topic) -> Option<Obstacle> {
-    let is_remote = deployment.record.options.connect.url().is_some();
-    let has_bucket = deployment.wanted.manifest.cluster.spec.bucket.is_some();
-    match &topic.spec.table.as_ref()?.catalog {
-        Some(catalog) if catalog.secret_ref.is_some() => {
-            Some(Obstacle::NeedsKubernetes("spec.table.catalog.secretRef"))
-        }
-        None if is_remote && !has_bucket => {
-            Some(Obstacle::Refused("--connect-url needs --bucket, with a place that the worker also reaches"))
-        }
-        None if is_remote && is_older_than_bucket(deployment, &kafka_name(topic)) => {
-            Some(Obstacle::Refused("it is in the cluster's directory, which --connect-url cannot use"))
-        }
-        _ => None,
-    }
+/// Gives the Connector of a table the login of its catalog. Fails if its worker cannot reach the table.
+pub fn connect(deployment: &Deployment, topic: &Topic, connector: &mut Connector) -> anyhow::Result<()> {
+    let Some(catalog) = topic.spec.table.as_ref().and_then(|table| table.catalog.as_ref()) else {
+        return check_place(deployment, topic);
+    };
+    let Some(name) = catalog.secret_ref.as_ref().map(|secret| &secret.name) else { return Ok(()) };
+
+    connector.metadata.namespace.clone_from(&topic.metadata.namespace);
+    let secrets = deployment.wanted.declared.secrets_in(topic.metadata.namespace.as_ref());
+    let secret = secrets
+        .get(name)
+        .with_context(|| format!("spec.table.catalog.secretRef: the Secret {name} does not exist"))?;
+
+    let keys = secret.data.iter().flat_map(|data| data.keys().cloned()).collect();
+    connector.spec.secret_config = serde_json::from_value(table::catalog_secret_config(name, &keys)?)?;
+    Ok(())
 }
 
-/// As on Kubernetes, a table that names no registry gets that of the cluster.
-pub fn defaults(deployment: &Deployment, connector: &Connector) -> anyhow::Result<Settings> {
-    let has_own = connector.spec.config.as_ref().is_some_and(|config| config.0.contains_key(REGISTRY_URL));
-    let registry = deployment.access.registry.as_ref();
-    let Some(registry) = registry.filter(|_| table::is_class(&connector.spec.class) && !has_own) else {
-        return Ok(Settings::new());
-    };
-
-    let urls = match deployment.record.options.connect.url() {
-        Some(_) => registry.remote_urls(),
-        None => registry.local_urls(),
-    };
-    let mut settings = Settings::from([(REGISTRY_URL.to_owned(), urls)]);
-    if let Some(security) = &deployment.access.security {
-        settings.extend(security.registry_client()?.map(|(key, value)| (key.to_owned(), value)));
+fn check_place(deployment: &Deployment, topic: &Topic) -> anyhow::Result<()> {
+    if deployment.record.options.connect.url().is_some() {
+        ensure!(
+            deployment.wanted.manifest.cluster.spec.bucket.is_some(),
+            "--connect-url needs --bucket, with a place that the worker also reaches"
+        );
+        ensure!(
+            !is_older_than_bucket(deployment, &kafka_name(topic)),
+            "it is in the cluster's directory, which --connect-url cannot use"
+        );
     }
-    Ok(settings)
+    Ok(())
 }

@@ -1,10 +1,14 @@
 //! A worker of a local cluster: a standalone process of `klamm connect`, or the worker of `--connect-url`.
 
 use super::{
-    definition::{Definition, Entry, as_text},
+    JAVA, NATIVE,
+    definition::{Definition, Entry, as_text, kafka_client},
+    offsets,
     rest::Rest,
+    secrets,
 };
 use crate::{
+    connect::debezium_sources,
     local::{
         Companion, pause,
         ports::{probe, worker_listeners},
@@ -33,6 +37,7 @@ const OWN_START_MAX: Duration = Duration::from_secs(600);
 const OTHER_START_MAX: Duration = Duration::from_secs(120);
 const INTERVAL: Duration = Duration::from_millis(100);
 
+const OFFSET_FILE: &str = "offset.storage.file.filename";
 const OFFSET_COPY: &str = "klamm.offset.copy.topic";
 
 /// What `klamm up` has set in one worker.
@@ -51,24 +56,32 @@ pub struct Applied {
 pub struct Process {
     pub kind: WorkerKind,
     pub port: u16,
-    settings: Settings,
+    pub settings: Settings,
+    /// The classes of Debezium that Java's worker needs. `klamm connect` downloads those that the user lacks.
+    #[serde(default)]
+    debezium: Vec<String>,
 }
 
 /// A backup needs the offsets in a topic. So does a standby, of which its source knows nothing. A copy that has begun
 /// goes on, or it would later bring back offsets that were reset meanwhile.
-fn copies_offsets(deployment: &Deployment) -> anyhow::Result<bool> {
+fn copies_offsets(deployment: &Deployment, entries: &[Entry]) -> bool {
     let spec = &deployment.wanted.manifest.cluster.spec;
-    let entries = Entry::all(deployment)?;
-    let last = deployment.record.applied.connect.get(super::MAIN).and_then(|worker| worker.process.as_ref());
+    let last = deployment.record.applied.connect.get(NATIVE).and_then(|worker| worker.process.as_ref());
 
-    Ok(spec.bucket.is_some()
+    spec.bucket.is_some()
         || spec.restore_from.is_some()
         || entries.iter().any(|entry| spec.standby.is_some() || !is_sink(&entry.definition.config))
-        || last.is_some_and(|process| process.settings.contains_key(OFFSET_COPY)))
+        || last.is_some_and(|process| process.settings.contains_key(OFFSET_COPY))
 }
 
 impl Process {
-    pub fn new(deployment: &Deployment, name: &str, kind: WorkerKind, port: u16) -> anyhow::Result<Self> {
+    pub fn new(
+        deployment: &Deployment,
+        kind: WorkerKind,
+        port: u16,
+        entries: &[Entry],
+    ) -> anyhow::Result<Self> {
+        let name = if kind == WorkerKind::Native { NATIVE } else { JAVA };
         let mut settings = Settings::new();
         for part in ["key", "value"] {
             settings.insert(
@@ -79,15 +92,14 @@ impl Process {
         }
         let connect = deployment.wanted.manifest.cluster.spec.connect.as_ref();
         settings.extend(as_text("spec.connect.config", connect.and_then(|one| one.config.as_ref()))?);
+        let native = connect.and_then(|one| one.native.as_ref()).filter(|_| kind == WorkerKind::Native);
+        settings.extend(as_text("spec.connect.native.config", native.and_then(|one| one.config.as_ref()))?);
 
         let folder = &deployment.folder;
-        let servers: Vec<_> =
-            folder.internal_addresses().map(|(host, port)| format!("{host}:{port}")).collect();
-        let offsets = folder.path.join(format!("{name}.offsets")).display().to_string();
-        settings.insert("bootstrap.servers".to_owned(), servers.join(","));
+        secrets::configure_worker(deployment, &mut settings);
         settings.extend(klamm_plan::console::user_claims(&deployment.wanted.manifest.cluster.spec));
-        settings.insert("offset.storage.file.filename".to_owned(), offsets);
-        if kind == WorkerKind::Native && name == super::MAIN && copies_offsets(deployment)? {
+        settings.insert(OFFSET_FILE.to_owned(), offsets::file(deployment, name).display().to_string());
+        if kind == WorkerKind::Native && copies_offsets(deployment, entries) {
             settings.insert(OFFSET_COPY.to_owned(), crate::up::standby::OFFSETS_TOPIC.to_owned());
         }
         if kind == WorkerKind::Native {
@@ -103,12 +115,28 @@ impl Process {
         let checks_users = kind == WorkerKind::Native && deployment.access.security.is_some();
         Security::configure_worker(&folder.path, checks_users, &mut settings)?;
 
-        for (name, value) in deployment.access.security.iter().flat_map(Security::internal_client) {
-            for prefix in ["", "producer.", "consumer.", "admin."] {
-                settings.insert(format!("{prefix}{name}"), value.clone());
-            }
+        for (name, value) in kafka_client(deployment) {
+            let clients: &[&str] =
+                if name == "bootstrap.servers" { &[] } else { &["producer.", "consumer.", "admin."] };
+            settings.extend(clients.iter().map(|prefix| (format!("{prefix}{name}"), value.clone())));
+            settings.insert(name, value);
         }
-        Ok(Self { kind, port, settings })
+
+        // A running worker keeps its plug-ins, because a connector from the REST API may use them.
+        let mut debezium =
+            Self::running(deployment, name).map(|last| last.debezium.clone()).unwrap_or_default();
+        if kind == WorkerKind::Java {
+            debezium.extend(debezium_sources(entries.iter().map(|entry| entry.definition.class())));
+            debezium.sort();
+            debezium.dedup();
+        }
+        Ok(Self { kind, port, settings, debezium })
+    }
+
+    /// For a check that reads the offsets of the worker with this name.
+    pub fn with_offsets_of(mut self, deployment: &Deployment, name: &str) -> Self {
+        self.settings.insert(OFFSET_FILE.to_owned(), offsets::file(deployment, name).display().to_string());
+        self
     }
 
     /// The worker of this name, if it runs.
@@ -117,7 +145,7 @@ impl Process {
         deployment.record.applied.connect.get(name)?.process.as_ref()
     }
 
-    fn rest(&self, deployment: &Deployment) -> anyhow::Result<Rest> {
+    pub fn rest(&self, deployment: &Deployment) -> anyhow::Result<Rest> {
         let token = Security::worker_token(&deployment.folder.path)?;
         Rest::new(&format!("http://127.0.0.1:{}", self.port), Some(token))
     }
@@ -150,6 +178,7 @@ impl Process {
 
     fn command(&self, deployment: &Deployment) -> anyhow::Result<std::process::Command> {
         let mut command = Companion::command(["connect".to_owned(), format!("--worker={:?}", self.kind)])?;
+        command.args(self.debezium.iter().map(|class| format!("--debezium={class}")));
         if deployment.record.origin.directory.is_dir() {
             command.current_dir(&deployment.record.origin.directory);
         }
@@ -206,25 +235,31 @@ impl Worker {
     /// Finds out whether a process would start and take its connectors.
     pub async fn check_start(&self, deployment: &Deployment) -> anyhow::Result<()> {
         let Place::Own(process) = &self.place else { return Ok(()) };
-        if Process::running(deployment, self.name).is_none_or(|running| running.port != process.port) {
+        let mut running =
+            deployment.record.applied.connect.keys().filter_map(|name| Process::running(deployment, name));
+        if running.all(|running| running.port != process.port) {
             process.check_port()?;
         }
 
         let mut command = tokio::process::Command::from(process.command(deployment)?);
         command.arg("--check").args(process.draft(deployment, &self.entries)?).stdin(Stdio::null());
         let output = command.output().await?;
-        ensure!(output.status.success(), "{}", errors_in(&String::from_utf8_lossy(&output.stderr)));
+        let errors = errors_in(&String::from_utf8_lossy(&output.stderr));
+        ensure!(
+            output.status.success(),
+            "{}",
+            self.entries.iter().fold(errors, |text, one| one.without_secrets(text))
+        );
         Ok(())
     }
 
-    /// Returns when the worker answers. A process is started, or restarted if its settings have changed.
+    /// Returns when the worker answers. A process that does not run is started.
     pub async fn open(&self, deployment: &mut Deployment) -> anyhow::Result<Rest> {
         let process = match &self.place {
             Place::Own(process) => process,
             Place::Url(url) => return reach(deployment, url).await,
         };
         if self.must_start(deployment) {
-            stop(deployment, self.name, "whose settings have changed").await?;
             self.start(deployment, process)?;
         }
 
@@ -251,7 +286,9 @@ impl Worker {
 
         let worker =
             Companion::start(&deployment.folder.path, self.name, process.command(deployment)?.arg(file))?;
-        output::progress(format_args!("starting Kafka Connect, log in {}", worker.log.display()));
+        let kind =
+            if process.kind == WorkerKind::Java { " in Java, which a first start downloads" } else { "" };
+        output::progress(format_args!("starting Kafka Connect{kind}, log in {}", worker.log.display()));
         Ok(())
     }
 }
@@ -269,7 +306,7 @@ pub async fn is_empty(deployment: &Deployment, name: &str) -> bool {
     async { process.rest(deployment)?.connectors().await }.await.is_ok_and(|all| all.is_empty())
 }
 
-fn copy_file(deployment: &Deployment, name: &str) -> PathBuf {
+pub fn copy_file(deployment: &Deployment, name: &str) -> PathBuf {
     deployment.folder.path.join(format!("{name}.connectors.json"))
 }
 

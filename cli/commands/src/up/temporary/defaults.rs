@@ -1,15 +1,11 @@
 //! The options and settings in which a temporary cluster differs from a lasting one.
 
-use crate::up::{
-    Arguments, check_name,
-    manifest::{Manifest, USERS_NOTE},
-    options::Options,
-};
+use crate::up::{Arguments, check_name, contents::USERS_NOTE, manifest::Manifest, options::Options};
 use clap::{Args, Command, FromArgMatches};
 use klamm_operator_api::{GROUP, Topic};
 use klamm_world::real::platform;
 use serde_json::json;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 const OPTIONS: [&str; 5] =
     ["--port=0", "--registry-port=0", "--connect-port=0", "--console-port=0", "--no-console"];
@@ -32,10 +28,12 @@ pub fn options(arguments: &Arguments) -> anyhow::Result<Options> {
     Options::from_arg_matches(&matches)?.overridden(&arguments.options, &arguments.given.typed)
 }
 
-/// Reads the file, and adds a Cluster if it has none.
-pub fn manifest(file: Option<&Path>) -> anyhow::Result<Manifest> {
-    let Some(file) = file else { return one_broker("temporary") };
-    let mut manifest = Manifest::read(file)?;
+/// Reads the files, and adds a Cluster if they have none.
+pub fn manifest(files: &[PathBuf]) -> anyhow::Result<Manifest> {
+    if files.is_empty() {
+        return one_broker("temporary");
+    }
+    let mut manifest = Manifest::read(files)?;
     check_name(&manifest)?;
 
     if manifest.notes.remove(USERS_NOTE) {

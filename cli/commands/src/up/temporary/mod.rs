@@ -36,10 +36,10 @@ pub async fn serve(arguments: Arguments) -> anyhow::Result<()> {
         "--temporary takes no --data; TMPDIR sets the place of its data"
     );
     let mut parent = Parent::find();
-    let watches_input = platform::stdin_is_pipe() && arguments.file.as_deref() != Some(Path::new("-"));
+    let watches_input = platform::stdin_is_pipe() && arguments.file.iter().all(|file| file != Path::new("-"));
     let format = arguments.output;
 
-    let manifest = defaults::manifest(arguments.file.as_deref())?;
+    let manifest = defaults::manifest(&arguments.file)?;
     let mut shutdown = Shutdown::listen()?;
     let mut cluster = TemporaryCluster::create(&manifest)?;
     let serving = async {

@@ -36,9 +36,10 @@ pub struct Arguments {
     // It comes first, because the other fields take their values out of clap's matches.
     #[command(flatten)]
     given: Given,
-    /// YAML file with Topics, Schemas, Users, Connectors or a Cluster, as for `kubectl apply`
+    /// YAML file or directory with Topics, Schemas, Users, Connectors or a Cluster, as for `kubectl apply`; can be
+    /// given several times
     #[arg(long, short, value_name = "FILE")]
-    file: Option<PathBuf>,
+    file: Vec<PathBuf>,
     #[command(flatten)]
     options: Options,
     #[command(flatten)]
@@ -70,7 +71,7 @@ fn adapt_option(option: Arg) -> Arg {
 }
 
 pub async fn run(arguments: Arguments) -> anyhow::Result<()> {
-    let manifest = defaults::manifest(arguments.file.as_deref())?;
+    let manifest = defaults::manifest(&arguments.file)?;
     let options = up::Arguments {
         given: arguments.given,
         file: arguments.file,

@@ -33,17 +33,11 @@ pub struct Users {
 
 impl Users {
     pub fn read(manifest: &Manifest) -> anyhow::Result<Self> {
-        let mut all = Self::default();
+        let mut all = Self { secrets: manifest.secrets.clone(), ..Self::default() };
         for resource in resources::parse(manifest.text.as_deref().unwrap_or_default())? {
             let name = resource.name().to_owned();
             if resource.kind() == "User" && resource.api_version().starts_with(GROUP) {
                 all.add(resource.read()?, manifest.name()).with_context(|| format!("User {name}"))?;
-            } else if resource.kind() == "Secret" {
-                // The parser's message could quote a password.
-                let secret = serde_json::from_value(resource.into_value()).ok();
-                let invalid =
-                    || format!("Secret {name}: data must be Base64, and stringData must be strings");
-                all.secrets.push(secret.with_context(invalid)?);
             }
         }
 
@@ -146,9 +140,8 @@ impl Users {
         let secret =
             secret.ok_or_else(|| format!("the file has no Secret {name} in the User's namespace"))?;
 
-        let text = secret.string_data.as_ref().and_then(|all| all.get(key).cloned());
-        let decoded = || String::from_utf8(secret.data.as_ref()?.get(key)?.0.clone()).ok();
-        text.or_else(decoded).ok_or_else(|| format!("the Secret {name} has no text with the key {key}"))
+        let text = || String::from_utf8(secret.data.as_ref()?.get(key)?.0.clone()).ok();
+        text().ok_or_else(|| format!("the Secret {name} has no text with the key {key}"))
     }
 }
 
