@@ -4,9 +4,9 @@
 //! password that only this process has. This process takes the worker's address, checks each caller as the native
 //! worker does, and passes the request on.
 
-use super::worker::WorkerFolder;
+use super::{classes::has_plugin, jars, worker::WorkerFolder};
 use crate::{local::ports::free_port, users::random_password};
-use anyhow::Context;
+use anyhow::{Context, ensure};
 use http::{StatusCode, header};
 use klamm_auth::session::HttpCredentials;
 use klamm_http::{
@@ -61,6 +61,13 @@ impl Guard {
             "with the Java worker, klamm.rest.authentication is account or token, and only on localhost; protect \
              any other with rest.extension.classes",
         )?;
+
+        ensure!(
+            jars::installed().is_none()
+                || has_plugin(settings, &format!("{PACKAGE}.BasicAuthSecurityRestExtension")),
+            "the installed Kafka lacks the jar connect-basic-auth-extension, which protects the REST API; add it to its \
+             libs or to CLASSPATH"
+        );
 
         let inner = format!("http://127.0.0.1:{}", free_port()?);
         let password = random_password();

@@ -142,7 +142,8 @@ async fn produce(sender: &mut Sender<'_>, arguments: &Arguments) -> anyhow::Resu
         let is_key_json = arguments.encoding.has_schema(encoder::Part::Key);
         let converter =
             csv::Converter { options: arguments.csv.clone(), schema: sender.schema().await?, is_key_json };
-        return pump(sender, converter.spawn(input), async |sender, row| sender.push_row(&row?).await).await;
+        return pump(sender, converter.spawn(input), async |sender, rows| sender.push_rows(&rows?).await)
+            .await;
     }
 
     let line_bytes_max = if arguments.json { JSON_LINE_BYTES_MAX } else { LINE_BYTES_MAX };
@@ -168,23 +169,20 @@ async fn pump<'a, T>(
     mut push: impl AsyncFnMut(&mut Sender<'a>, T) -> anyhow::Result<()>,
 ) -> anyhow::Result<()> {
     let mut sealed_at = Instant::now();
-    let mut pieces = Vec::new();
-    let pieces_max = input.max_capacity() / 4;
     loop {
-        if timeout(LINGER, input.recv_many(&mut pieces, pieces_max)).await.is_err() {
-            sender.flush().await?;
-            input.recv_many(&mut pieces, pieces_max).await;
-        }
-        if pieces.is_empty() {
-            return sender.flush().await;
-        }
-
-        for piece in pieces.drain(..) {
-            let pushed = push(sender, piece).await;
-            if pushed.is_err() {
-                // The lines before it are sent, so that the user knows where to continue.
-                return sender.flush().await.and(pushed);
+        let piece = match timeout(LINGER, input.recv()).await {
+            Ok(piece) => piece,
+            Err(_) => {
+                sender.flush().await?;
+                input.recv().await
             }
+        };
+        let Some(piece) = piece else { return sender.flush().await };
+
+        let pushed = push(sender, piece).await;
+        if pushed.is_err() {
+            // The lines before it are sent, so that the user knows where to continue.
+            return sender.flush().await.and(pushed);
         }
 
         let is_due = sealed_at.elapsed() >= DELAY_MAX;

@@ -103,10 +103,13 @@ impl<'a> Sender<'a> {
         Ok(())
     }
 
-    pub async fn push_row(&mut self, Row { line, key, json }: &Row) -> anyhow::Result<()> {
-        self.lines = *line;
-        let key = key.as_deref().or(self.arguments.key.as_deref()).map(str::as_bytes);
-        self.push_pair(key, json.as_bytes()).await.with_context(|| format!("line {line}"))
+    pub async fn push_rows(&mut self, rows: &[Row]) -> anyhow::Result<()> {
+        for Row { line, key, json } in rows {
+            self.lines = *line;
+            let key = key.as_deref().or(self.arguments.key.as_deref()).map(str::as_bytes);
+            self.push_pair(key, json.as_bytes()).await.with_context(|| format!("line {line}"))?;
+        }
+        Ok(())
     }
 
     pub fn summary(&self) -> String {

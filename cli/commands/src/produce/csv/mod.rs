@@ -10,13 +10,14 @@ use clap::Args;
 use columns::Column;
 use klamm_registry_formats::{Reader, Schema};
 use rows::{Cells, Rows};
-use std::io::Read;
+use std::{
+    cell::RefCell,
+    io::{self, Read},
+};
 use tokio::sync::mpsc;
 
 /// Without an Avro schema, so many rows decide the types of the columns.
 const SAMPLE_ROWS: usize = 1000;
-
-const QUEUED_ROWS: usize = 1024;
 
 #[derive(Args, Clone, Default)]
 #[group(id = "csv-options")]
@@ -59,20 +60,41 @@ pub struct Converter {
     pub is_key_json: bool,
 }
 
+type Queue = mpsc::Sender<anyhow::Result<Vec<Row>>>;
+
+/// Hands the converted rows over before each read, which may wait for long.
+struct Handover<'a, R> {
+    input: R,
+    rows: &'a RefCell<Vec<Row>>,
+    queue: &'a Queue,
+}
+
+impl<R: Read> Read for Handover<'_, R> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        self.queue.blocking_send(Ok(self.rows.take())).map_err(|_| io::ErrorKind::BrokenPipe)?;
+        self.input.read(buffer)
+    }
+}
+
 impl Converter {
     /// A thread reads the input. The channel closes at its end, and after an error.
-    pub fn spawn(self, input: impl Read + Send + 'static) -> mpsc::Receiver<anyhow::Result<Row>> {
-        let (sender, receiver) = mpsc::channel(QUEUED_ROWS);
+    pub fn spawn(self, input: impl Read + Send + 'static) -> mpsc::Receiver<anyhow::Result<Vec<Row>>> {
+        let (queue, receiver) = mpsc::channel(4);
         std::thread::spawn(move || {
-            if let Err(error) = self.convert(input, |row| sender.blocking_send(Ok(row)).is_ok()) {
-                let _ = sender.blocking_send(Err(error));
+            let rows = RefCell::default();
+            let outcome = self
+                .convert(Handover { input, rows: &rows, queue: &queue }, |row| rows.borrow_mut().push(row));
+
+            // Both fail only if the command has ended.
+            let _ = queue.blocking_send(Ok(rows.take()));
+            if let Err(error) = outcome {
+                let _ = queue.blocking_send(Err(error));
             }
         });
         receiver
     }
 
-    /// `emit` returns false if it takes no more rows.
-    fn convert(&self, input: impl Read, mut emit: impl FnMut(Row) -> bool) -> anyhow::Result<()> {
+    fn convert(&self, input: impl Read, mut emit: impl FnMut(Row)) -> anyhow::Result<()> {
         let mut rows = Rows::open(input, self.options.delimiter)?;
         let header = rows.header.clone();
         let position = |option: &str, name: &String| {
@@ -95,9 +117,7 @@ impl Converter {
 
         for cells in sample.into_iter().map(Ok).chain(rows) {
             let cells = cells?;
-            if !emit(self.row(&columns, &cells, key).with_context(|| format!("line {}", cells.line))?) {
-                break;
-            }
+            emit(self.row(&columns, &cells, key).with_context(|| format!("line {}", cells.line))?);
         }
         Ok(())
     }

@@ -7,6 +7,7 @@ use std::io::{Chain, Read, Take};
 /// The library takes the rest of the input for one cell if a quote stays open. This last line then is in that cell.
 const END: &str = "\n\0end of input\0\n";
 
+const READ_BYTES: usize = 256 << 10;
 const ROW_BYTES_MAX: u64 = 64 << 20;
 
 const HEADER_FIRST: &str = "the first line must name each column once, so remove any lines above the header";
@@ -28,7 +29,11 @@ impl<R: Read> Rows<R> {
     pub fn open(input: R, delimiter: Option<u8>) -> anyhow::Result<Self> {
         let mut builder = ReaderBuilder::new();
         // If CR ended a row too, the position after a row would not tell its line.
-        builder.has_headers(false).flexible(true).terminator(Terminator::Any(b'\n'));
+        builder
+            .buffer_capacity(READ_BYTES)
+            .has_headers(false)
+            .flexible(true)
+            .terminator(Terminator::Any(b'\n'));
         let reader =
             builder.delimiter(delimiter.unwrap_or(b',')).from_reader(input.chain(END.as_bytes()).take(0));
 
@@ -43,7 +48,7 @@ impl<R: Read> Rows<R> {
     fn read(&mut self) -> anyhow::Result<Option<Cells>> {
         loop {
             self.reader.get_mut().set_limit(ROW_BYTES_MAX);
-            let mut bytes = ByteRecord::new();
+            let mut bytes = ByteRecord::with_capacity(256, self.width + 1);
             if !self.reader.read_byte_record(&mut bytes).context("cannot read standard input")? {
                 return Ok(None);
             }

@@ -14,10 +14,7 @@ fn check(options: &Options, schema: Option<&str>, input: impl AsRef<[u8]>, expec
     let converter = Converter { options: options.clone(), schema, is_key_json: false };
 
     let mut rows = String::new();
-    let outcome = converter.convert(input.as_ref(), |row| {
-        rows += &row.json;
-        true
-    });
+    let outcome = converter.convert(input.as_ref(), |row| rows += &row.json);
     match (outcome.map_err(|error| format!("{error:#}")), expected) {
         (Err(error), Err(part)) => assert!(error.contains(part), "{error}"),
         (outcome, _) => assert_eq!(outcome.map(|()| rows.as_str()), expected.map_err(String::from)),
