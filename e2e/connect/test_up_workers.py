@@ -59,6 +59,7 @@ def shop(tmp_path):
     shop.run("down --delete-data")
 
 
+@pytest.mark.long
 def test_each_connector_has_its_worker_and_takes_its_offsets_along(shop):
     shop.up(samples=SAMPLES, reader=READER)
     shop.check_next_line()
