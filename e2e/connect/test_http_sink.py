@@ -84,6 +84,19 @@ def test_a_receiver_that_is_down_slow_or_throttles_loses_nothing(tmp_path, clust
     eventually("the status is clean", lambda: not trace(worker, "hook"))
 
 
+def test_a_slow_receiver_of_one_key_does_not_keep_the_task_from_its_commits(tmp_path, cluster):
+    async def decide(_):
+        await asyncio.sleep(0.5)
+        return OK
+
+    cluster.create_topic("orders")
+    cluster.produce("orders", orders(range(500), 1))
+    with Receiver(decide) as receiver:
+        worker = Worker(tmp_path, cluster, [sink("hook", receiver.url)]).start()
+        eventually("some are delivered", lambda: len(receiver.accepted) >= 30)
+        assert committed(cluster, "hook") >= 15 and not trace(worker, "hook")
+
+
 def test_ids_outlast_a_killed_worker_and_differ_in_a_recreated_topic(tmp_path, cluster):
     def holding(limit):
         async def decide(_):

@@ -96,6 +96,12 @@ pub trait SinkTask: Send {
     /// The records of each partition arrive in order. While none arrive, the worker calls it each second with none.
     async fn put(&mut self, records: &[SinkRecord]) -> Result<Vec<Rejected>>;
 
+    /// The most records that the worker reads for the next `put`. It cannot commit, stop or rebalance during a call, so
+    /// a task that is slow for each record asks for few.
+    fn records_max(&self) -> usize {
+        usize::MAX
+    }
+
     /// The time for which the worker may leave new records unread after a `put` without any. A task that collects its
     /// records anyway then costs less while it is idle.
     fn idle_pause(&self) -> Duration {

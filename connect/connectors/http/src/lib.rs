@@ -10,6 +10,7 @@ mod keys;
 mod login;
 mod plan;
 mod plugin;
+mod portion;
 mod receiver;
 mod retries;
 mod target;

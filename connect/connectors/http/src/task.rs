@@ -11,6 +11,7 @@ use crate::{
     ids::RecordIds,
     login::Login,
     plan::{Item, Plan},
+    portion::Portion,
     receiver::{self, Attempt},
     retries::Verdict,
     window::Window,
@@ -36,6 +37,7 @@ pub struct HttpTask {
     login: Login,
     ids: RecordIds,
     window: Window,
+    portion: Portion,
     /// That of a `put` which the worker will repeat.
     interrupted: Option<Delivery>,
     skipped: Vec<DataError>,
@@ -47,6 +49,7 @@ struct Delivery {
     plan: Plan,
     rejected: Vec<Rejected>,
     pause: Option<Pause>,
+    slowest: Duration,
 }
 
 struct Pause {
@@ -62,6 +65,7 @@ impl HttpTask {
             login: Login::new(settings)?,
             ids: RecordIds::new(connector),
             window: Window::new(config.in_flight_max),
+            portion: Portion::new(config.batch_size),
             interrupted: None,
             skipped: Vec::new(),
             committed_at: Instant::now(),
@@ -78,7 +82,12 @@ impl HttpTask {
                 Err(reason) => rejected.push(Rejected { index, reason, needs: Trace::DeadLetter }),
             }
         }
-        Delivery { plan: Plan::new(items, self.config.batch_size), rejected, pause: None }
+        Delivery {
+            plan: Plan::new(items, self.config.batch_size),
+            rejected,
+            pause: None,
+            slowest: Duration::ZERO,
+        }
     }
 
     fn item(
@@ -176,6 +185,7 @@ impl HttpTask {
         let cause = || attempt.describe(&self.config.targets.origin);
         match verdict {
             Verdict::Delivered => {
+                delivery.slowest = delivery.slowest.max(attempt.took);
                 if attempt.took < self.config.slow {
                     self.window.grow()
                 } else {
@@ -213,10 +223,14 @@ impl SinkTask for HttpTask {
     }
 
     async fn put(&mut self, records: &[SinkRecord]) -> Result<Vec<Rejected>> {
+        let (began, is_whole) = (Instant::now(), self.interrupted.is_none());
         let mut delivery = self.interrupted.take().unwrap_or_else(|| self.prepare(records));
         if let Err(cause) = self.deliver(&mut delivery).await {
             self.interrupted = Some(delivery);
             return Err(Error::Retriable(cause));
+        }
+        if is_whole {
+            self.portion.learn(records.len(), began.elapsed(), delivery.slowest);
         }
 
         delivery.rejected.sort_by_key(|rejected| rejected.index);
@@ -233,6 +247,10 @@ impl SinkTask for HttpTask {
             self.skipped.push(reason);
         }
         Ok(Vec::new())
+    }
+
+    fn records_max(&self) -> usize {
+        self.portion.records
     }
 
     fn take_skipped(&mut self) -> Vec<DataError> {

@@ -178,7 +178,8 @@ impl Sink<'_> {
         let mut put_after = IDLE_PUT;
 
         while run.stop.run_until_cancelled(self.consumer.must_join()).await.transpose()? == Some(false) {
-            let batch = self.consumer.next().await?;
+            let records_max = self.task.lock().await.records_max();
+            let batch = self.consumer.next(records_max).await?;
             let is_idle = batch.reached.is_empty() && batch.expired.is_empty();
             if is_idle && put_at.elapsed() < put_after {
                 continue;

@@ -239,10 +239,10 @@ impl<'a> Consumer<'a> {
     }
 
     /// Waits for records for at most half a second, and adds those that have arrived with them.
-    pub async fn next(&mut self) -> Result<Batch> {
+    pub async fn next(&mut self, records_max: usize) -> Result<Batch> {
         let mut batch = Batch::default();
         let mut bytes = 0;
-        while batch.records.len() < self.settings.poll_records && bytes < BATCH_BYTES {
+        while batch.records.len() < self.settings.poll_records.min(records_max) && bytes < BATCH_BYTES {
             let Some(rest) = &mut self.rest else {
                 let Some(chunk) = self.fetch(batch.reached.is_empty()).await? else { break };
                 if let Some(doubted) = self.accept(chunk).await {
