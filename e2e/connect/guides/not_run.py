@@ -30,6 +30,7 @@ PAGES = {
     "docs/guides/testing.md": "needs a project to test, and compiles Klamm: e2e/testing runs its examples and pip",
     "docs/guides/undelete.md": "has example ids and times: e2e/bucket/test_undelete_clients.py follows its steps",
     "docs/guides/users.md": KUBERNETES,
+    "docs/guides/webhook-example.md": "needs a receiver: test_webhook_example.py and e2e/operator follow it",
     "docs/start/migrate-by-mirror.md": KAFKA,
     "docs/start/migrate-hosted.md": "needs a running cluster of Apache Kafka: e2e/standby runs its commands",
     "docs/start/migrate.md": KAFKA,

@@ -30,6 +30,7 @@ mod kubernetes_basics;
 mod lost_quorum;
 mod measured_upgrade;
 mod native_workers;
+mod native_workers_example;
 mod native_workers_of_tenants;
 mod operator_killed_during_creation;
 mod operator_upgrade;
