@@ -92,9 +92,18 @@ pub fn measure(is_quick: bool) -> Result<()> {
         Ok(driver)
     };
 
-    shell::run(driver("measure.py")?.args(is_quick.then_some("--records=150000")))?;
-    for database in ["postgres", "mysql"] {
-        shell::run(driver("measure_cdc.py")?.arg(database).args(is_quick.then_some("--rows=20000")))?;
+    for (script, quick) in [
+        ("measure.py", "--records=150000"),
+        ("measure_cdc.py postgres", "--rows=20000 --tables=100"),
+        ("measure_cdc.py mysql", "--rows=20000 --tables=100"),
+        ("measure_jdbc.py postgres", "--sizes 2000 20000"),
+        ("measure_jdbc.py mysql", "--sizes 2000 20000"),
+        ("measure_tables.py", "--rows 20000 200000 --tables 10 100"),
+        ("measure_http.py", "--records=20000"),
+        ("measure_http_produce.py", "--seconds=3"),
+    ] {
+        let mut words = script.split(' ').chain(quick.split(' ').filter(|_| is_quick));
+        shell::run(driver(words.next().expect("each line begins with its script"))?.args(words))?;
     }
     Ok(())
 }
@@ -106,7 +115,7 @@ pub fn measure_bucket(is_quick: bool) -> Result<()> {
     bench::build_release(&["klamm-broker"])?;
     driver.env("LAUNCHER", shell::program("debug", "launch-broker"));
     driver.arg(shell::root().join("e2e/bucket/measure.py"));
-    driver.args(["--seconds=30", "--mib=2048"].iter().filter(|_| is_quick));
+    driver.args(["--seconds=30", "--mib=2048", "--shape-mib=400"].iter().filter(|_| is_quick));
     driver.env("JARS", jars);
     shell::run(driver.env("KLAMM_PROGRAMS", shell::target().join("release")))
 }

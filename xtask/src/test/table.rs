@@ -229,15 +229,16 @@ pub const SUITES: &[Suite] = &[
     },
     Suite {
         name: "sinks-slice",
-        about: "The sinks with SeaweedFS, OpenSearch and the BigQuery emulator",
+        about: "The sinks with SeaweedFS, OpenSearch, the BigQuery emulator and a webhook",
         directories: &[
             "connect/connectors/bigquery/",
             "connect/connectors/bucket/",
             "connect/connectors/elasticsearch/",
+            "connect/connectors/http/",
         ],
         commands: &["cargo xtask connectors -k 'a_table_is_created_and_extended or faults_double_nothing \
                      or others_read_each_format or kills_throttling or schemas_give_mappings or \
-                     faults_keep_the_order'"],
+                     faults_keep_the_order or down_slow_or_throttles or test_webhook_example.py'"],
         ..SLICE
     },
     Suite {

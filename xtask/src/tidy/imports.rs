@@ -24,8 +24,18 @@ const LAYERS: &[(&str, &[&str])] = &[
             "connect/client/",
         ],
     ),
-    ("console/", &["common/", "console/", "registry/client/", "registry/formats/", "connect/client/"]),
-    ("connect/", &["common/", "connect/", "registry/client/", "registry/formats/"]),
+    (
+        "console/",
+        &[
+            "common/",
+            "console/",
+            "registry/client/",
+            "registry/filter/",
+            "registry/formats/",
+            "connect/client/",
+        ],
+    ),
+    ("connect/", &["common/", "connect/", "registry/client/", "registry/filter/", "registry/formats/"]),
     (
         "cli/commands/",
         &[
@@ -38,6 +48,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "registry/",
             "console/",
             "connect/core/",
+            "connect/state/",
             "connect/client/",
         ],
     ),
@@ -48,6 +59,7 @@ const PURE: &[&str] = &[
     "broker/core/",
     "operator/plan/",
     "operator/api/",
+    "registry/filter/",
     "registry/formats/",
     "registry/core/",
     "console/core/",
