@@ -51,8 +51,8 @@ pub(super) const BUCKET: &[ConfigDef] = &[
         "klamm.bucket.object.bytes",
         "16777216",
         Between(4096, 268_435_456),
-        "Target size of a partition's objects. Journal objects have twice this size. Uploads need about six times as \
-         much memory.",
+        "Target size of a partition's objects. Journal objects have twice this size. Objects under way use up to 11 \
+         to 32 times as much memory, depending on klamm.memory.budget.bytes.",
     ),
     long(
         "klamm.bucket.scrub.bytes",
