@@ -121,8 +121,8 @@ impl Meaning {
         }
     }
 
-    /// Like [`Meaning::of_plain`], for a column that exists. A hint chooses no new column, so that files and tables
-    /// keep the types that they have had.
+    /// Like [`Meaning::of_plain`], for a column that exists. Only the JDBC sink also lets a hint choose a new column:
+    /// files and tables keep the types that they have had.
     #[must_use]
     pub fn with_hint(schema: &Schema) -> Option<Self> {
         Self::of_plain(schema)
