@@ -51,7 +51,10 @@ def test_orders_reach_the_table_and_the_webhook_through_faults(tmp_path, postgre
         with receiver:
             post(range(150, 300))
             eventually("the webhook is halfway", lambda: len(receiver.accepted) >= 60)
-            os.kill(int((tmp_path / ".klamm/orders/connect.pid").read_text()), signal.SIGKILL)
+            launcher = (tmp_path / ".klamm/orders/connect.pid").read_text().split()[0]
+            [worker] = "".join(file.read_text() for file in Path(f"/proc/{launcher}").glob("task/*/children")).split()
+            os.kill(int(worker), signal.SIGKILL)
+            eventually("the status shows it", lambda: "exited" in klamm("status", cwd=tmp_path).stdout)
             post(range(300, 350))
             klamm(*up, cwd=tmp_path)
 

@@ -6,7 +6,7 @@ use std::ops::Range;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use anyhow::{Result, ensure};
+use anyhow::{Context, Result, ensure};
 use klamm_e2e::connect::Connect;
 use klamm_e2e::kubernetes::CONTROL_PLANE;
 use klamm_e2e::poll::until;
@@ -96,10 +96,10 @@ async fn answer(stream: TcpStream, calls: Arc<Mutex<Calls>>) -> Result<()> {
     let header = |name: &str| head.lines().find_map(|line| line.strip_prefix(name)).unwrap_or_default();
     let mut body = vec![0; header("content-length: ").parse()?];
     stream.read_exact(&mut body).await?;
-    let id = serde_json::from_slice::<Value>(&body)?["id"].as_u64().unwrap();
+    let id = serde_json::from_slice::<Value>(&body)?["id"].as_u64().context("an order has an id")?;
 
     let is_throttled = {
-        let mut calls = calls.lock().unwrap();
+        let mut calls = calls.lock().expect("no task panics");
         calls.count += 1;
         let is_throttled = calls.count % 40 == 20;
         calls.accepted.extend((!is_throttled).then(|| (id, header("idempotency-key: ").to_owned())));
