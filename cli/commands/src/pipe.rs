@@ -1,16 +1,20 @@
 //! The pipes on standard input and output. Only Linux tells what is in one.
 
 #[cfg(target_os = "linux")]
-pub use linux::{await_input, unread_output};
+pub use linux::{await_input, mark_output, marked_input, unread_output};
 
 #[cfg(target_os = "linux")]
 mod linux {
     use rustix::{
         event::{PollFd, PollFlags, poll},
-        fs::{FileType, fstat},
-        io::ioctl_fionread,
+        fs::{FileType, FlockOperation, flock, fstat},
+        io::{Errno, ioctl_fionread},
     };
-    use std::{io, os::fd::AsFd};
+    use std::{
+        fs::File,
+        io::{self, PipeReader, PipeWriter, Read},
+        os::fd::AsFd,
+    };
 
     /// Also works after the other end is closed. Returns `None` for anything but a pipe.
     fn content_bytes(stream: impl AsFd) -> Option<u64> {
@@ -30,6 +34,65 @@ mod linux {
             && poll(&mut [PollFd::new(&input, PollFlags::IN)], None).is_ok()
             && content_bytes(&input).is_some_and(|bytes| bytes > 0)
     }
+
+    /// Tells the reader of standard output that what it takes counts as delivered. The mark is a lock on the pipe.
+    pub fn mark_output() {
+        if content_bytes(io::stdout()).is_some() {
+            let _ = flock(io::stdout(), FlockOperation::NonBlockingLockShared); // only a reader's trial holds it
+        }
+    }
+
+    /// Returns standard input if it is a pipe with that mark. A writer sets the mark before its first byte.
+    ///
+    /// The bytes of a read stay in the pipe until the next read, so the caller can deliver them before it takes them.
+    pub fn marked_input() -> io::Result<Option<impl Read + Send + 'static>> {
+        let input = io::stdin();
+        if content_bytes(&input).is_none() {
+            return Ok(None);
+        }
+        if flock(&input, FlockOperation::NonBlockingLockExclusive) != Err(Errno::WOULDBLOCK) {
+            let _ = flock(&input, FlockOperation::Unlock); // it ends with the process at the latest
+            return Ok(None);
+        }
+        Ok(Some(Peeking { input: input.as_fd().try_clone_to_owned()?.into(), copy: io::pipe()?, lent: 0 }))
+    }
+
+    struct Peeking {
+        /// Without the buffer of `io::stdin`.
+        input: File,
+        copy: (PipeReader, PipeWriter),
+        /// The bytes that were returned, and are still in the input.
+        lent: u64,
+    }
+
+    impl Read for Peeking {
+        fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+            io::copy(&mut (&self.input).take(std::mem::take(&mut self.lent)), &mut io::sink())?;
+
+            let count = tee(&self.input, &self.copy.1, buffer.len())?;
+            self.copy.0.read_exact(&mut buffer[..count])?;
+            self.lent = count as u64;
+            Ok(count)
+        }
+    }
+
+    #[expect(unsafe_code, reason = "the system call takes no pointer")]
+    fn tee(from: &File, to: &PipeWriter, most: usize) -> io::Result<usize> {
+        use std::os::fd::AsRawFd;
+
+        // SAFETY: both descriptors are open while they are borrowed.
+        let count = unsafe { libc::tee(from.as_raw_fd(), to.as_raw_fd(), most, 0) };
+        usize::try_from(count).map_err(|_| io::Error::last_os_error())
+    }
+}
+
+#[cfg(not(target_os = "linux"))]
+pub fn mark_output() {}
+
+#[cfg(not(target_os = "linux"))]
+#[expect(clippy::unnecessary_wraps, reason = "it has the signature of the one for Linux")]
+pub fn marked_input() -> std::io::Result<Option<std::io::Empty>> {
+    Ok(None)
 }
 
 #[cfg(not(target_os = "linux"))]

@@ -106,12 +106,25 @@ fn a_member_commits_nothing_that_the_reader_of_its_pipe_has_left() {
     home.succeed("topics create jobs -p 1", b"");
     home.succeed("produce jobs", numbers(0..50, |n| format!("{n:09}")).as_bytes());
 
-    let mut member = home.command("consume jobs -g g --to-end -o json").spawn().unwrap();
-    let producer =
-        home.command("produce misspelt --json").stdin(member.stdout.take().unwrap()).output().unwrap();
-    has(&String::from_utf8_lossy(&producer.stderr), "topic misspelt does not exist");
-    assert!(member.wait().unwrap().success());
-    assert_eq!(committed(&home), 0);
+    home.succeed("topics create copy -p 1", b"");
+    home.succeed("topics create small -p 1 -c max.message.bytes=100", b"");
+    let relay = |group: &str, target: &str| {
+        let mut member = home.command(&format!("consume jobs -g {group} --to-end -o json")).spawn().unwrap();
+        let mut producer = home.command(&format!("produce {target} --json"));
+        let output = producer.stdin(member.stdout.take().unwrap()).output().unwrap();
+        drop(producer); // it has the reading end
+        assert!(member.wait().unwrap().success());
+        String::from_utf8(output.stderr).unwrap()
+    };
+    for (target, error) in
+        [("misspelt", "does not exist"), ("copy -p 7", "but not 7"), ("small", "max.message.bytes")]
+    {
+        has(&relay("g", target), error);
+        assert_eq!(committed(&home), 0, "{target}");
+    }
+    has(&relay("other", "copy"), "50 records produced");
+    relay("other", "copy");
+    assert_eq!(home.succeed("consume copy --from-beginning --to-end", b"").lines().count(), 50);
 
     // The third record is taken only in part.
     let (mut member, _) = start_member(&home, 25);

@@ -77,7 +77,9 @@ pub async fn run(arguments: &Arguments) -> anyhow::Result<()> {
         return Ok(());
     }
     change(arguments, &worker.client, &new).await?;
-    print_change(query.output, &current, &new)
+    print_change(query.output, &current, &new)?;
+    output::progress("The connector has the new offsets.");
+    Ok(())
 }
 
 fn read(file: &Path) -> anyhow::Result<Vec<Value>> {

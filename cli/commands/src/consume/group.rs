@@ -9,7 +9,7 @@ use super::{
     signals::Signals,
     stops,
 };
-use crate::{output, place::Place};
+use crate::{output, pipe, place::Place};
 use anyhow::anyhow;
 use klamm_client::ClientError;
 use klamm_protocol::ErrorCode;
@@ -50,6 +50,7 @@ struct Consumer<'a> {
 
 pub async fn run(cluster: &Cluster, group: &str, arguments: &Arguments) -> anyhow::Result<()> {
     let mut signals = Signals::listen()?;
+    pipe::mark_output();
     let member = GroupMember::new(cluster, group.into(), Vec::new());
     let printer = Printer::new(cluster, arguments);
     let mut consumer = Consumer {

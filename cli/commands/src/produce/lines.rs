@@ -39,7 +39,7 @@ impl<R: Read + Send + 'static> Chunks<R> {
         receiver
     }
 
-    fn next(&mut self) -> anyhow::Result<Option<Vec<u8>>> {
+    pub fn next(&mut self) -> anyhow::Result<Option<Vec<u8>>> {
         while !self.is_ended {
             let count = match self.input.read(&mut self.buffer) {
                 Err(error) if error.kind() == ErrorKind::Interrupted => continue,

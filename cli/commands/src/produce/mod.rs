@@ -23,7 +23,10 @@ use klamm_records::Compression;
 use klamm_world::real::platform;
 use lines::Chunks;
 use sender::Sender;
-use std::{io::IsTerminal, time::Duration};
+use std::{
+    io::{IsTerminal, Read},
+    time::Duration,
+};
 use text::Encoding;
 use tokio::{
     sync::mpsc::Receiver,
@@ -147,6 +150,10 @@ async fn produce(sender: &mut Sender<'_>, arguments: &Arguments) -> anyhow::Resu
     }
 
     let line_bytes_max = if arguments.json { JSON_LINE_BYTES_MAX } else { LINE_BYTES_MAX };
+    if let Some(input) = pipe::marked_input()?.filter(|_| !arguments.whole) {
+        return relay(sender, Chunks::new(input, line_bytes_max, false)).await;
+    }
+
     let bar = platform::file_length(std::io::stdin()).map(|total| (Bar::new("producing"), total));
     let mut read = 0;
     let mut shown_at = Instant::now();
@@ -160,6 +167,21 @@ async fn produce(sender: &mut Sender<'_>, arguments: &Arguments) -> anyhow::Resu
         sender.push_chunk(&chunk).await
     })
     .await
+}
+
+/// Reads on only after the brokers have all lines so far. So `klamm consume --group` commits no record that is lost here.
+async fn relay(
+    sender: &mut Sender<'_>,
+    mut chunks: Chunks<impl Read + Send + 'static>,
+) -> anyhow::Result<()> {
+    loop {
+        let chunk;
+        (chunk, chunks) = tokio::task::spawn_blocking(move || (chunks.next(), chunks)).await?;
+        let Some(chunk) = chunk.with_context(|| format!("line {}", sender.lines + 1))? else { return Ok(()) };
+
+        sender.push_chunk(&chunk).await?;
+        sender.flush().await?;
+    }
 }
 
 /// Gives each piece of the input to `push`, and sends the batches in time.

@@ -8,7 +8,7 @@ use klamm_registry_formats::{
     json::quote,
 };
 use serde::de::IgnoredAny;
-use std::borrow::Cow;
+use std::{borrow::Cow, cell::Cell};
 
 /// A number in a column of timestamps is at least this many seconds after 1970. A smaller one has another unit, or is
 /// a spreadsheet's count of days.
@@ -25,7 +25,8 @@ enum Content {
 pub struct Column {
     pub name: String,
     pub quoted_field: String,
-    content: Content,
+    /// `None` until the column has a value.
+    content: Cell<Option<Content>>,
     /// The JSON of an empty cell. Without it, the field is left out.
     empty: Option<&'static str>,
     keeps_spaces: bool,
@@ -37,7 +38,7 @@ impl Column {
         Self {
             name: name.to_owned(),
             quoted_field: quote(field),
-            content: Content::Text,
+            content: Cell::new(None),
             empty: None,
             keeps_spaces: options.text.iter().any(|column| column.trim() == name),
             is_inferred: false,
@@ -63,8 +64,9 @@ impl Column {
             let contents: Vec<_> =
                 times::branches(model, field.of).into_iter().filter_map(content_of).collect();
             let content = contents.iter().find(|content| **content == Content::Text).or(contents.first());
-            column.content =
-                *content.with_context(|| format!("the field {name} has a type that no cell can hold"))?;
+            let content =
+                content.with_context(|| format!("the field {name} has a type that no cell can hold"))?;
+            column.content.set(Some(*content));
 
             let is_null = |id: &usize| model.get(*id).is_null();
             column.empty = match &model.get(field.of).kind {
@@ -82,8 +84,7 @@ impl Column {
         Ok(columns)
     }
 
-    /// A column has numbers or booleans if at least half of its cells in the sample do. Its other cells are errors
-    /// then, such as `n/a` or the word in a row of totals. Digits after a leading zero make it a column of codes.
+    /// A column that is empty in the sample takes the type of its first value.
     pub fn of_sample(
         header: &[String],
         sample: &[Cells],
@@ -92,17 +93,14 @@ impl Column {
     ) -> anyhow::Result<Vec<Self>> {
         let mut columns = Vec::new();
         for (index, name) in header.iter().enumerate() {
-            let cells = || sample.iter().map(|row| row.record[index].trim()).filter(|cell| !cell.is_empty());
-            let are_most = |fits: fn(&str) -> bool| {
-                cells().any(fits) && 2 * cells().filter(|cell| fits(cell)).count() >= cells().count()
-            };
+            let cells = sample.iter().map(|row| row.record[index].trim()).filter(|cell| !cell.is_empty());
+            let cells = Vec::from_iter(cells);
 
             let mut column = Self::new(name, name, options);
-            column.content = match column.keeps_spaces {
-                false if are_most(looks_like_number) && !cells().any(is_code) => Content::Number,
-                false if are_most(|cell| boolean(cell).is_some()) => Content::Boolean,
-                _ => Content::Text,
-            };
+            column.content.set(match column.keeps_spaces {
+                true => Some(Content::Text),
+                false => (!cells.is_empty()).then(|| content_of_cells(&cells)),
+            });
             column.empty = (!has_schema).then_some("null");
             column.is_inferred = true;
 
@@ -113,10 +111,11 @@ impl Column {
             columns.push(column);
         }
 
-        let describe = |column: &Self| match column.content {
-            Content::Number => format!("{} (number)", column.name),
-            Content::Boolean => format!("{} (boolean)", column.name),
-            _ => format!("{} (text)", column.name),
+        let describe = |column: &Self| match column.content.get() {
+            Some(Content::Number) => format!("{} (number)", column.name),
+            Some(Content::Boolean) => format!("{} (boolean)", column.name),
+            Some(_) => format!("{} (text)", column.name),
+            None => format!("{} (empty so far)", column.name),
         };
         output::progress(format_args!(
             "columns: {}",
@@ -126,7 +125,7 @@ impl Column {
     }
 
     pub fn text<'a>(&self, cell: &'a str) -> &'a str {
-        if self.keeps_spaces && self.content == Content::Text { cell } else { cell.trim() }
+        if self.keeps_spaces && self.content.get() == Some(Content::Text) { cell } else { cell.trim() }
     }
 
     /// Returns the JSON of a cell, or `None` if the field is left out.
@@ -136,7 +135,10 @@ impl Column {
             return Ok(self.empty.map(Cow::from));
         }
 
-        let value = match self.content {
+        let content = self.content.get().unwrap_or_else(|| content_of_cells(&[cell]));
+        self.content.set(Some(content));
+
+        let value = match content {
             Content::Text => Ok(quote(cell).into()),
             Content::Boolean => boolean(cell).map(Cow::from).ok_or("is neither true nor false"),
             Content::Number => number(cell, options),
@@ -152,6 +154,20 @@ impl Column {
             };
             bail!("{shown:?} in the column {name} {problem}{remedy}")
         })
+    }
+}
+
+/// A column has numbers or booleans if at least half of these cells do. Its other cells are errors then, such as `n/a`
+/// or the word in a row of totals. Digits after a leading zero make it a column of codes.
+fn content_of_cells(cells: &[&str]) -> Content {
+    let are_most = |fits: fn(&str) -> bool| 2 * cells.iter().filter(|cell| fits(cell)).count() >= cells.len();
+
+    if are_most(looks_like_number) && !cells.iter().copied().any(is_code) {
+        Content::Number
+    } else if are_most(|cell| boolean(cell).is_some()) {
+        Content::Boolean
+    } else {
+        Content::Text
     }
 }
 

@@ -34,6 +34,13 @@ fn files_as_people_save_them_give_the_same_rows() {
 }
 
 #[test]
+fn a_column_that_begins_empty_takes_the_type_of_its_first_value() {
+    let (input, rows) = (format!("id,n\n{}", "1,\n".repeat(1500)), r#"{"id":1,"n":null}"#.repeat(1500));
+    check(&Options::default(), None, format!("{input}2,7\n"), Ok(&format!(r#"{rows}{{"id":2,"n":7}}"#)));
+    check(&Options::default(), None, format!("{input}2,7\n3,x\n"), Err("is not a number"));
+}
+
+#[test]
 fn what_could_be_misread_is_refused_with_its_line() {
     for (input, expected) in [
         ("", "the input is empty"),
