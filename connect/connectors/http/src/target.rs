@@ -143,7 +143,7 @@ impl Targets {
         let header = |(name, template): &(HeaderName, Template)| {
             let refusal =
                 |_| DataError(format!("the record's text for the header {name} has a control character"));
-            Ok((name.clone(), HeaderValue::try_from(template.fill(record)?).map_err(refusal)?))
+            Ok((name.clone(), HeaderValue::from_bytes(template.fill(record)?.as_bytes()).map_err(refusal)?))
         };
         Ok(Target {
             method,

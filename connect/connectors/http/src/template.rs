@@ -102,6 +102,12 @@ fn text_of(value: &Value) -> Option<Cow<'_, str>> {
         Value::Date(days) => iso::format_date((*days).into()).into(),
         Value::Time(millis) => iso::format_time(nanos((*millis).into())).into(),
         Value::Timestamp(millis) => format!("{}Z", iso::format_timestamp(nanos(*millis), 'T')).into(),
+        // Java's text has an exponent for large and small numbers.
+        Value::Float32(number) => number.to_string().into(),
+        Value::Float64(number) => number.to_string().into(),
+        Value::Decimal(number) if number.fractional_digit_count().unsigned_abs() <= TEXT_BYTES_MAX as u64 => {
+            number.to_plain_string().into()
+        }
         _ => java::text(value).into(),
     })
 }
