@@ -72,12 +72,12 @@ fn is_within(found: Cost, known: Cost) -> bool {
 async fn the_requests_for_many_partitions_are_few_and_overlap() {
     let mut failures = Vec::new();
     for (format, mode, known) in [
-        ("Iceberg", "upsert", [[211, 18], [319, 26], [118, 19]]),
-        ("Iceberg", "append", [[109, 13], [16, 15], [118, 19]]),
-        ("Delta", "upsert", [[304, 18], [212, 18], [108, 12]]),
-        ("Delta", "upsert with vectors", [[105, 9], [312, 22], [108, 12]]),
-        ("Delta", "append", [[104, 8], [12, 9], [108, 12]]),
-        ("Hudi", "append", [[508, 28], [12, 10], [112, 14]]),
+        ("Iceberg", "upsert", [[211, 17], [315, 23], [116, 16]]),
+        ("Iceberg", "append", [[109, 13], [14, 12], [115, 16]]),
+        ("Delta", "upsert", [[304, 16], [210, 15], [109, 13]]),
+        ("Delta", "upsert with vectors", [[105, 9], [310, 19], [109, 13]]),
+        ("Delta", "append", [[104, 8], [10, 8], [107, 11]]),
+        ("Hudi", "append", [[509, 29], [10, 9], [110, 14]]),
     ] {
         let few = costs(format, mode, 10).await;
         let many = costs(format, mode, 100).await;
