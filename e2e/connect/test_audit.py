@@ -31,6 +31,7 @@ SETTINGS = {
     "listener.name.plaintext.plain.sasl.jaas.config": f'{MODULE} user_ann="{SECRET}" user_bob="{SECRET}";',
 }
 SINK = {"connector.class": "FileStreamSink", "topics": "orders", "file": "out.txt"}
+SINK |= {"value.converter": "org.apache.kafka.connect.storage.StringConverter"}
 
 
 def basic(user, password=SECRET):

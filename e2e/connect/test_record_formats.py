@@ -80,6 +80,26 @@ def test_the_check_refuses_only_a_sink_that_can_never_write(tmp_path, cluster):
     assert check(tmp_path / "check", cluster, sink(tmp_path, "new", "typed", PLAIN_JSON))[0] == 0
 
 
+def test_the_check_refuses_a_jdbc_sink_without_fields_or_types(tmp_path, cluster, postgres):
+    fill(cluster, plain=['{"id":1}'], typed=avro_values(cluster, "typed", FIELDS, ROWS))
+    postgres.query("create table checked (id text)")
+    own = {"name": "new", "connector.class": "JdbcSinkConnector", "connection.url": postgres.url, "auto.create": True}
+    own |= {"connection.user": postgres.user, "connection.password": postgres.password} | PLAIN_JSON
+    strings = {"value.converter": PLAIN_JSON["key.converter"], "table.name.format": "checked"}
+    hoist = {"transforms": "h", "transforms.h.type": "HoistField$Value", "transforms.h.field": "id"}
+
+    for topic, more, expected in [
+        ("plain", strings, "JsonConverter"),
+        ("typed", strings, "AvroConverter"),
+        ("plain", {}, "Create the table"),
+        ("plain", strings | hoist, None),
+        ("plain", {"table.name.format": "checked"}, None),
+        ("typed", avro(cluster), None),
+    ]:
+        code, report = check(tmp_path / "check", cluster, own | {"topics": topic} | more)
+        assert (code != 0) == bool(expected) and (expected or "") in report, (topic, more, report)
+
+
 def test_a_wrong_converter_fails_only_its_task_which_names_the_right_one(tmp_path, cluster):
     fill(cluster, typed=avro_values(cluster, "typed", FIELDS, ROWS))
     wrong, right = sink(tmp_path, "wrong", "typed", PLAIN_JSON), sink(tmp_path, "right", "typed", avro(cluster))

@@ -83,6 +83,16 @@ pub trait Plugin: Send + Sync {
     /// reach is a [`Problem::outage`].
     async fn probe(&self, settings: &Settings) -> Vec<Problem>;
 
+    /// True for a sink that cannot write a value without fields, such as a string.
+    fn needs_fields(&self) -> bool {
+        false
+    }
+
+    /// Returns the reason why a sink cannot write this topic as plain JSON, with the remedy.
+    async fn probe_plain_json(&self, _settings: &Settings, _topic: &str) -> Option<String> {
+        None
+    }
+
     /// Divides the work among at most `most` tasks. Each element has what a task gets in addition to the connector's
     /// settings. It is stored in a topic, so it contains no secret.
     async fn tasks(&self, _settings: &Settings, _context: &Context, most: usize) -> Result<Vec<Properties>> {

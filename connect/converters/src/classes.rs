@@ -35,7 +35,8 @@ impl Class {
             Build::Registry(_) => Expectation::SchemaId,
             Build::Json if json::needs_envelopes(settings) => Expectation::Envelope,
             Build::Json => Expectation::Json,
-            Build::Plain(_) | Build::Guessing => Expectation::Unknown,
+            Build::Plain(_) => Expectation::Scalar,
+            Build::Guessing => Expectation::Unknown,
         }
     }
 }

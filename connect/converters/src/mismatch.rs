@@ -17,7 +17,8 @@ pub enum Expectation {
     /// JSON with `schema` and `payload`.
     Envelope,
     Json,
-    /// Strings, bytes and numbers have no form that proves a mistake.
+    /// Strings, bytes and numbers have no form that proves a mistake, and no fields.
+    Scalar,
     Unknown,
 }
 
@@ -58,7 +59,7 @@ impl Expectation {
             Self::SchemaId => has_schema_id,
             Self::Envelope => is_envelope,
             Self::Json => parsed.is_some(),
-            Self::Unknown => true,
+            Self::Scalar | Self::Unknown => true,
         };
         let found = match parsed {
             _ if fits => return None,
@@ -81,6 +82,16 @@ fn is_text(bytes: &[u8]) -> bool {
 }
 
 impl Mismatch {
+    #[must_use]
+    pub fn is_text(self) -> bool {
+        self.found == Format::Text
+    }
+
+    #[must_use]
+    pub fn is_plain_json(self) -> bool {
+        self.found == Format::PlainJson
+    }
+
     /// Continues "the value is …".
     #[must_use]
     pub fn format(self) -> &'static str {

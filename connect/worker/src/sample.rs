@@ -2,6 +2,7 @@
 //!
 //! 1. It reads the first and the last records of some partitions.
 //! 2. A topic has a mismatch if all those keys, or all those values, are in one format that the converter rejects.
+//!    So has one whose values the sink cannot use as the converter gives them.
 //! 3. That is an error only if the sink can never write the topic. Otherwise it is a warning.
 //!
 //! What cannot be read in time proves nothing, and is not reported.
@@ -16,8 +17,8 @@ use crate::{
 };
 use futures::future::try_join_all;
 use klamm_client::ClientError;
-use klamm_connect_api::{Direction, Tolerance, Trace};
-use klamm_connect_converters::{Expectation, Mismatch};
+use klamm_connect_api::{Direction, Plugin, Tolerance, Trace};
+use klamm_connect_converters::{Expectation, Mismatch, json::VALUE_TYPES_HEADER};
 use klamm_connect_core::{Problem, Settings, common};
 use klamm_records::Record;
 use klamm_registry_formats::framing::Part;
@@ -38,18 +39,20 @@ pub async fn check_converters(
     plugins: &Plugins,
     connector: &Settings,
 ) -> Vec<Problem> {
-    let about = plugins.of(&connector.0).map(|plugin| plugin.about());
-    let Some(about) = about.ok().filter(|about| about.direction == Direction::Sink) else {
+    let Some(plugin) = plugins.of(&connector.0).ok().filter(|one| one.about().direction == Direction::Sink)
+    else {
         return Vec::new();
     };
-    let expected = expectations(&worker.values, connector, about.takes_bytes);
-    if expected == [Expectation::Unknown; 2] {
+    let expected = expectations(&worker.values, connector, plugin.about().takes_bytes);
+    let reads_all = |one: &Expectation| matches!(one, Expectation::Scalar | Expectation::Unknown);
+    if expected.iter().all(reads_all) && !plugin.needs_fields() {
         return Vec::new();
     }
 
     let consumer = clients::of(&worker.values, connector, clients::CONSUMER);
     let mut problems = Vec::new();
-    let outcome = timeout(TIME_MAX, inspect(connector, &consumer, expected, &mut problems)).await;
+    let outcome =
+        timeout(TIME_MAX, inspect(plugin.as_ref(), connector, &consumer, expected, &mut problems)).await;
     if let Ok(Err(cause)) = outcome {
         tracing::debug!(%cause, "the converters are not compared with the topics");
     }
@@ -58,6 +61,7 @@ pub async fn check_converters(
 
 /// Adds the problems of the first topic that has some.
 async fn inspect(
+    plugin: &dyn Plugin,
     connector: &Settings,
     consumer: &Settings,
     expected: [Expectation; 2],
@@ -73,8 +77,17 @@ async fn inspect(
 
     for topic in topics.iter().take(TOPICS_MAX) {
         let sample = Sample::read(&cluster, topic).await?;
-        let found = [Part::Key, Part::Value].map(|part| Some((part, sample.mismatch(part, expected)?)));
-        if found == [None, None] {
+        let unreadable = |part: Part| {
+            let mismatch = sample.mismatch(part, expected[part as usize])?;
+            let (name, format, remedy) = (&topic.name, mismatch.format(), mismatch.remedy());
+            Some(format!("cannot read the topic {name}, whose {}s are {format}. Set {remedy}", part.name()))
+        };
+        let of_values = match unreadable(Part::Value) {
+            None => unusable(plugin, connector, &topic.name, &sample, expected[Part::Value as usize]).await,
+            found => found,
+        };
+        let found = [(Part::Key, unreadable(Part::Key)), (Part::Value, of_values)];
+        if found.iter().all(|(_, message)| message.is_none()) {
             continue;
         }
 
@@ -86,15 +99,8 @@ async fn inspect(
             && ConsumerSettings::of(consumer).reset == Reset::Earliest
             && (!Tolerance::of(connector).skips(Trace::Count) || (sample.is_whole && topics.len() == 1));
 
-        for (part, mismatch) in found.into_iter().flatten() {
-            let key = format!("{}.converter", part.name());
-            let message = format!(
-                "cannot read the topic {}, whose {}s are {}. Set {}",
-                topic.name,
-                part.name(),
-                mismatch.format(),
-                mismatch.remedy()
-            );
+        for (part, message) in found {
+            let (key, Some(message)) = (format!("{}.converter", part.name()), message) else { continue };
             problems.push(if is_proven {
                 Problem::error(key, message)
             } else {
@@ -104,6 +110,33 @@ async fn inspect(
         break;
     }
     Ok(())
+}
+
+/// Returns the reason why the sink cannot write what the converter makes of the values. A transformation may mend that.
+async fn unusable(
+    plugin: &dyn Plugin,
+    connector: &Settings,
+    topic: &str,
+    sample: &Sample,
+    expected: Expectation,
+) -> Option<String> {
+    let given = |name: &str| connector.0.get(name).is_some_and(|text| !text.trim().is_empty());
+    // Each format differs from one of these two.
+    let format = |other| sample.mismatch(Part::Value, other);
+    let found = format(Expectation::Envelope).or_else(|| format(Expectation::SchemaId))?;
+
+    match expected {
+        _ if given("transforms") || given("value.converter.schema.content") => None,
+        Expectation::Scalar if plugin.needs_fields() && !found.is_text() => Some(format!(
+            "gives no fields, which this sink needs. The values of {topic} are {}. Set {}",
+            found.format(),
+            found.remedy()
+        )),
+        Expectation::Json if found.is_plain_json() && !sample.has_types() => {
+            plugin.probe_plain_json(connector, topic).await
+        }
+        _ => None,
+    }
 }
 
 struct Sample {
@@ -146,10 +179,16 @@ impl Sample {
         Ok(Self { records, is_whole })
     }
 
+    /// The header gives plain JSON the schema that its source had.
+    fn has_types(&self) -> bool {
+        let mut headers = self.records.iter().flat_map(|record| &record.headers);
+        headers.any(|header| header.key[..] == *VALUE_TYPES_HEADER.as_bytes())
+    }
+
     /// A tombstone has no format. A record without a key can be written whatever the converter of keys is.
-    fn mismatch(&self, part: Part, expected: [Expectation; 2]) -> Option<Mismatch> {
+    fn mismatch(&self, part: Part, expected: Expectation) -> Option<Mismatch> {
         let relevant = self.records.iter().filter(|record| part == Part::Key || record.value.is_some());
-        let mut all = relevant.map(|record| expected[part as usize].mismatch(part, record));
+        let mut all = relevant.map(|record| expected.mismatch(part, record));
         let first = all.next()??;
         all.all(|other| other == Some(first)).then_some(first)
     }

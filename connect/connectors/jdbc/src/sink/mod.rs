@@ -100,6 +100,21 @@ impl Plugin for Sink {
         problems.unwrap_or_else(|failure| vec![failure.problem()])
     }
 
+    fn needs_fields(&self) -> bool {
+        true
+    }
+
+    async fn probe_plain_json(&self, settings: &Settings, topic: &str) -> Option<String> {
+        // Without auto.create, `probe` has reported a missing table.
+        let address = Address::of(settings).ok().filter(|_| settings.flag(&keys::CREATE))?;
+        let mut database = Database::new(address);
+        let found = async { names::find_table(settings, database.connection().await?, topic).await }.await;
+        database.close().await;
+
+        let (table, _) = found.ok().filter(|(_, columns)| columns.is_empty())?;
+        Some(plain::why_missing(&table, "value"))
+    }
+
     async fn tasks(&self, _: &Settings, _: &Context, most: usize) -> Result<Vec<Properties>> {
         Ok(vec![mapping::task_settings(); most])
     }

@@ -47,12 +47,17 @@ pub fn missing_table(settings: &Settings, table: &TableName, record: &SinkRecord
 
     Failure::new(
         if settings.flag(&keys::CREATE) { Cause::Row } else { Cause::Other },
-        format!(
-            "the {what} has no schema, and the table {table} does not exist, so the types of its columns are unknown. \
-             Create the table with a column for each field. auto.create needs a schema: Avro, Protobuf, JSON Schema, \
-             or one in {what}.converter.schema.content with {what}.converter.schemas.enable=true. A JSON Schema with a \
-             free-form object, a union or recursion also needs {what}.converter.klamm.untyped.as.json=true"
-        ),
+        why_missing(table, what),
+    )
+}
+
+/// `what` is `key` or `value`.
+pub fn why_missing(table: &TableName, what: &str) -> String {
+    format!(
+        "the {what} has no schema, and the table {table} does not exist, so the types of its columns are unknown. \
+         Create the table with a column for each field. auto.create needs a schema: Avro, Protobuf, JSON Schema, or one \
+         in {what}.converter.schema.content with {what}.converter.schemas.enable=true. A JSON Schema with a free-form \
+         object, a union or recursion also needs {what}.converter.klamm.untyped.as.json=true"
     )
 }
 
