@@ -2654,6 +2654,12 @@ spec:
                     maxLength: 64
                     nullable: true
                     type: string
+                  produce:
+                    description: |-
+                      Also accept records over HTTP on this port, with the credentials, ACLs and quotas of that listener. Default:
+                      false, but true in `klamm up`.
+                    nullable: true
+                    type: boolean
                 type: object
                 x-kubernetes-map-type: atomic
               replicationBucket:
