@@ -25,9 +25,21 @@ pub(super) fn warning(connector: &Connector) -> Option<ConditionState> {
     Some(ConditionState::yes(Reason::PasswordInConfig, message))
 }
 
+/// The HTTP sink has several headers in one setting, as in `Accept: text/plain|Authorization: Bearer x`.
+fn has_secret_header(key: &str, value: &str) -> bool {
+    let mut headers = value.split(['|', ',', '\n']).filter_map(|header| header.split_once(':'));
+
+    key.ends_with("headers")
+        && headers.any(|(name, text)| {
+            let name = if key == "sensitive.headers" { "secret" } else { name.trim() };
+            has_password(&format!("header.{name}"), text)
+        })
+}
+
 fn advice(connector: &Connector, counts: impl Fn(&str, &str) -> bool) -> Option<String> {
     let settings = as_text("spec.config", connector.spec.config.as_ref()).ok()?;
-    let found = settings.iter().filter(|(key, value)| has_password(key, value) && counts(key, value));
+    let is_secret = |key: &str, value: &str| has_password(key, value) || has_secret_header(key, value);
+    let found = settings.iter().filter(|(key, value)| is_secret(key, value) && counts(key, value));
     let keys = Vec::from_iter(found.map(|(key, _)| key.as_str()));
     let first = keys.first()?;
 

@@ -450,10 +450,19 @@ fn each_secret_of_the_native_connectors_counts_as_a_password() {
     for key in keys {
         let value = match key {
             "keyfile" => r#"{"private_key": "-----BEGIN PRIVATE KEY-----\nx\n-----END PRIVATE KEY-----\n"}"#,
+            "http.api.url" => "https://ann:hunter2@example.com/",
+            "headers" => "Accept: text/plain|Authorization: Bearer hunter2",
+            "oauth2.client.headers" => "X-Api-Key: hunter2",
+            "sensitive.headers" => "X-Tenant: hunter2",
             _ => "eA==",
         };
-        assert!(klamm_security::redaction::has_password(key, value), "{key}");
+        check_ready(&new(json!({"config": {key: value}})), None, "PasswordInConfig", key);
     }
+
+    let headers = "X-Kind: ${kind}|Authorization: Bearer ${file:/mnt/hook:token}";
+    running(
+        json!({"config": {"topics": "a", "http.api.url": "https://example.com/${key}", "headers": headers}}),
+    );
 }
 
 #[test]
