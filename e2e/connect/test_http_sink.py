@@ -198,11 +198,11 @@ def test_templates_keep_letters_and_digits(tmp_path, cluster):
     cluster.create_topic("orders")
     cluster.produce("orders", ['{"name":"Müller","small":0.0005,"large":10000000.5}'])
     with Receiver() as receiver:
-        connector = sink("hook", receiver.url + "/${small}/${large}", {"headers": "X-N: ${name}"})
+        connector = sink("hook", receiver.url + "/${small}/${large}", {"headers": "X-N: für ${name}"})
         Worker(tmp_path, cluster, [connector]).start()
         eventually("it arrives", lambda: receiver.accepted)
     [call] = receiver.accepted
-    assert (call.path, call.headers["x-n"]) == ("/0.0005/10000000.5", "Müller")
+    assert (call.path, call.headers["x-n"]) == ("/0.0005/10000000.5", "für Müller")
 
 
 def test_oauth_gets_a_new_token_when_the_receiver_refuses_one(tmp_path, cluster):

@@ -175,7 +175,10 @@ pub fn parse_headers(
 
     let parse = |text: &str| {
         let (name, value) = text.split_once(':')?;
-        Some((HeaderName::try_from(name.trim()).ok()?, HeaderValue::try_from(value.trim()).ok()?))
+        Some((
+            HeaderName::try_from(name.trim()).ok()?,
+            HeaderValue::from_bytes(value.trim().as_bytes()).ok()?,
+        ))
     };
     let texts = settings.text(key).split(settings.text(separator)).filter(|text| !text.trim().is_empty());
     let headers: Vec<_> = texts.map(parse).collect::<Option<_>>().ok_or_else(|| {
