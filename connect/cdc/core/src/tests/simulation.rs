@@ -165,7 +165,7 @@ async fn simulate(seed: u64) -> Result<(), String> {
 }
 
 async fn first_violation() -> Option<String> {
-    for seed in 0..std::env::var("KLAMM_SEEDS").map_or(150, |count| count.parse().unwrap()) {
+    for seed in 0..std::env::var("KLAMM_SEEDS").map_or(300, |count| count.parse().unwrap()) {
         if let Err(violation) = simulate(seed).await {
             return Some(format!("seed {seed}: {violation}"));
         }
