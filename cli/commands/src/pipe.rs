@@ -9,6 +9,7 @@ mod linux {
         event::{PollFd, PollFlags, poll},
         fs::{FileType, FlockOperation, flock, fstat},
         io::{Errno, ioctl_fionread},
+        pipe::{SpliceFlags, tee},
     };
     use std::{
         fs::File,
@@ -69,20 +70,11 @@ mod linux {
         fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
             io::copy(&mut (&self.input).take(std::mem::take(&mut self.lent)), &mut io::sink())?;
 
-            let count = tee(&self.input, &self.copy.1, buffer.len())?;
+            let count = tee(&self.input, &self.copy.1, buffer.len(), SpliceFlags::empty())?;
             self.copy.0.read_exact(&mut buffer[..count])?;
             self.lent = count as u64;
             Ok(count)
         }
-    }
-
-    #[expect(unsafe_code, reason = "the system call takes no pointer")]
-    fn tee(from: &File, to: &PipeWriter, most: usize) -> io::Result<usize> {
-        use std::os::fd::AsRawFd;
-
-        // SAFETY: both descriptors are open while they are borrowed.
-        let count = unsafe { libc::tee(from.as_raw_fd(), to.as_raw_fd(), most, 0) };
-        usize::try_from(count).map_err(|_| io::Error::last_os_error())
     }
 }
 

@@ -107,7 +107,7 @@ fn a_member_commits_nothing_that_the_reader_of_its_pipe_has_left() {
     home.succeed("produce jobs", numbers(0..50, |n| format!("{n:09}")).as_bytes());
 
     home.succeed("topics create copy -p 1", b"");
-    home.succeed("topics create small -p 1 -c max.message.bytes=100", b"");
+    home.succeed("topics create small -p 1 -c max.message.bytes=70", b"");
     let relay = |group: &str, target: &str| {
         let mut member = home.command(&format!("consume jobs -g {group} --to-end -o json")).spawn().unwrap();
         let mut producer = home.command(&format!("produce {target} --json"));

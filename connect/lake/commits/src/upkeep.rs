@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, ops::Range};
 
 /// The target size of files, unless the table has its own.
 pub const FILE_BYTES: u64 = 32 << 20;
-/// Where a change copies the file of its row, merges keep recent files below this size.
+/// If a change copies the file of its row, merges keep recent files below this size.
 pub const HOT_FILE_BYTES: u64 = 2 << 20;
 /// A file that has outlived this many versions counts as one that seldom changes. If that is wrong, its merge costs one
 /// more copy in as many commits.

@@ -31,7 +31,7 @@ pub(super) enum Format {
     Binary,
 }
 
-/// What the request says outside of its body.
+/// The parts of the request outside of its body.
 #[derive(Clone, Copy)]
 pub(super) struct Context {
     pub format: Format,

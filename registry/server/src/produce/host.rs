@@ -1,4 +1,4 @@
-//! What the produce routes need of their broker.
+//! The broker's services for the produce routes.
 
 use klamm_auth::session::Client;
 use klamm_net::Peer;
