@@ -25,6 +25,8 @@ PAGES = {
     "docs/guides/scaling.md": KUBERNETES,
     "docs/guides/single-sign-on.md": "needs an identity provider: test_single_sign_on.py follows it with Keycloak",
     "docs/guides/sink-bigquery.md": "needs Google's service: test_bigquery_sink.py runs it with an emulator's address",
+    "docs/guides/sink-http.md": "needs a receiver: test_http_sink.py follows it",
+    "docs/guides/switchover.md": KUBERNETES,
     "docs/guides/systemd.md": "needs machines with systemd: e2e/upgrade/test_systemd_guide.py follows its steps",
     "docs/guides/tenants.md": KUBERNETES,
     "docs/guides/testing.md": "needs a project to test, and compiles Klamm: e2e/testing runs its examples and pip",
