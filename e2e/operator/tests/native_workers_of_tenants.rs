@@ -90,8 +90,10 @@ fn a_table_does_not_use_the_schema_of_another_team() -> Result<()> {
         apply(kafka, &billing, "User", "billing.app", json!({"access": [{"produce": "billing.*"}]})).await?;
         let app = UserSecret::read(&billing, "billing.app").await?;
         let records = "\0\0\0\0\x01\x06\n\0\0\0\0\x02\x06\n";
-        until("the team writes", async || Ok(app.klamm("produce billing.bills", records).await.is_ok()))
-            .await?;
+        until("the team writes", async || {
+            Ok(app.klamm("produce billing.bills --raw", records).await.is_ok())
+        })
+        .await?;
 
         let mut last = String::new();
         let outcome = until("only the record with the team's own schema is a row", async || {
@@ -170,7 +172,7 @@ impl Teams<'_> {
         })
         .await?;
 
-        app.klamm("produce shop.events", "no JSON").await?;
+        app.klamm("produce shop.events --raw", "no JSON").await?;
         until("the record is a dead letter", async || {
             Ok(app.klamm("consume shop.dead --to-end", "").await.is_ok_and(|all| all.contains("no JSON")))
         })

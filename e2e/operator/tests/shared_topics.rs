@@ -69,10 +69,10 @@ fn native_workers_and_users_read_a_shared_topic() -> Result<()> {
         let (reader, third) =
             (UserSecret::read(billing, "billing.app").await?, UserSecret::read(ads, "ads.app").await?);
         let sales = "\0\0\0\0\x01\x02\n".repeat(400);
-        until("the owner writes", async || Ok(owner.klamm("produce shop.sales", &sales).await.is_ok()))
+        until("the owner writes", async || Ok(owner.klamm("produce shop.sales --raw", &sales).await.is_ok()))
             .await?;
         ensure!(reader.klamm(READ, "").await?.contains(r#""id":1"#), "the reader does not get the schema");
-        reader.wait_refused("produce shop.sales", "authoriz").await?;
+        reader.wait_refused("produce shop.sales --raw", "authoriz").await?;
 
         // Neither a User nor a Topic of its own lets the third one in.
         apply(kafka, ads, "User", "ads.app", json!({"access": [{"consume": "shop.sales"}]})).await?;
@@ -143,7 +143,7 @@ async fn scale(kafka: &Space, billing: &Space, owner: &UserSecret) -> Result<()>
     billing.apply(&objects).await?;
 
     until("a second consumer runs", async || {
-        owner.klamm("produce shop.sales -k :", "a:1\nb:2\nc:3\nd:4\n").await?;
+        owner.klamm("produce shop.sales --raw -k :", "a:1\nb:2\nc:3\nd:4\n").await?;
         Ok(billing.kubectl("get deployment/workers -o jsonpath={.spec.replicas}", "").await? == "2")
     })
     .await?;

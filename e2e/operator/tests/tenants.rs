@@ -47,7 +47,7 @@ async fn check(stranger: &Space) -> Result<()> {
         team.kubectl("wait --for=condition=Ready --timeout=120s ktp,kus,ksc --all", "").await?;
     }
     let first = records(0..1).concat();
-    poll::until("the shop writes", async || Ok(app.klamm("produce shop.carts", &first).await.is_ok()))
+    poll::until("the shop writes", async || Ok(app.klamm("produce shop.carts --raw", &first).await.is_ok()))
         .await?;
     let other = UserSecret::read(&billing, "app").await?;
     other.wait_refused("produce shop.carts", "authoriz").await?;
