@@ -110,20 +110,24 @@ fn a_member_commits_nothing_that_the_reader_of_its_pipe_has_left() {
     home.succeed("topics create small -p 1 -c max.message.bytes=70", b"");
     let relay = |group: &str, target: &str| {
         let mut member = home.command(&format!("consume jobs -g {group} --to-end -o json")).spawn().unwrap();
-        let mut producer = home.command(&format!("produce {target} --json"));
+        let mut producer = home.command(&format!("produce {target}"));
         let output = producer.stdin(member.stdout.take().unwrap()).output().unwrap();
         drop(producer); // it has the reading end
         assert!(member.wait().unwrap().success());
         String::from_utf8(output.stderr).unwrap()
     };
-    for (target, error) in
-        [("misspelt", "does not exist"), ("copy -p 7", "but not 7"), ("small", "max.message.bytes")]
-    {
+    for (target, error) in [
+        ("misspelt --json", "does not exist"),
+        ("copy -p 7 --json", "but not 7"),
+        ("small --json", "max.message.bytes"),
+        ("copy --whole", "read ahead"),
+        ("copy --csv", "read ahead"),
+    ] {
         has(&relay("g", target), error);
         assert_eq!(committed(&home), 0, "{target}");
     }
-    has(&relay("other", "copy"), "50 records produced");
-    relay("other", "copy");
+    has(&relay("other", "copy --json"), "50 records produced");
+    relay("other", "copy --json");
     assert_eq!(home.succeed("consume copy --from-beginning --to-end", b"").lines().count(), 50);
 
     // The third record is taken only in part.

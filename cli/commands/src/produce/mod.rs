@@ -17,7 +17,7 @@ use crate::{
     output::{self, Bar},
     pipe,
 };
-use anyhow::Context;
+use anyhow::{Context, ensure};
 use clap::{ArgGroup, Args};
 use klamm_records::Compression;
 use klamm_world::real::platform;
@@ -133,6 +133,12 @@ async fn produce(sender: &mut Sender<'_>, arguments: &Arguments) -> anyhow::Resu
     if tokio::task::spawn_blocking(pipe::await_input).await? {
         sender.look_up_topic().await?;
     }
+    let of_group = pipe::marked_input()?;
+    ensure!(
+        of_group.is_none() || !(arguments.whole || arguments.csv.csv),
+        "--csv and --whole read ahead, so `klamm consume --group` would commit records before they are delivered; save \
+         them to a file first"
+    );
     input::prompt(match arguments.whole || arguments.csv.csv {
         true => "reading standard input",
         false => "each line that you type is a record",
@@ -150,7 +156,7 @@ async fn produce(sender: &mut Sender<'_>, arguments: &Arguments) -> anyhow::Resu
     }
 
     let line_bytes_max = if arguments.json { JSON_LINE_BYTES_MAX } else { LINE_BYTES_MAX };
-    if let Some(input) = pipe::marked_input()?.filter(|_| !arguments.whole) {
+    if let Some(input) = of_group {
         return relay(sender, Chunks::new(input, line_bytes_max, false)).await;
     }
 
