@@ -11,7 +11,7 @@ pub use write::{Style, write};
 use crate::{bad, classes::Local, refused};
 use bytes::Bytes;
 use klamm_connect_core::{
-    Data, DataError, Defaults, Distortions, Key, Kind, Problem, Schema, SchemaRef, Settings, Type,
+    Data, DataError, Defaults, Distortion, Distortions, Key, Kind, Problem, Schema, SchemaRef, Settings, Type,
 };
 use klamm_registry_formats::json::{Json, Order, parse_like_jackson};
 use std::{collections::HashMap, sync::Arc};
@@ -56,6 +56,25 @@ pub(crate) fn parse(bytes: &[u8]) -> Result<Json, DataError> {
     let text = str::from_utf8(bytes).or_else(|_| bad("it is not JSON, because it is not UTF-8"))?;
     let text = text.strip_prefix('\u{feff}').unwrap_or(text);
     if text.trim_ascii().is_empty() { Ok(Json::Null) } else { parse_like_jackson(text).map_err(refused) }
+}
+
+/// True if the JSON has the escape of half a surrogate pair, which is read as `?`. JavaScript writes one for a cut emoji.
+fn has_half_pair(mut rest: &[u8]) -> bool {
+    let has_escapes = rest.contains(&b'\\');
+    // Each other character counts as the unit 0.
+    let units = std::iter::from_fn(|| {
+        let (length, unit) = match rest {
+            [b'\\', b'u', digits @ ..] => {
+                (6, u16::from_str_radix(str::from_utf8(digits.get(..4)?).ok()?, 16).ok()?)
+            }
+            [b'\\', _, ..] => (2, 0),
+            [_, ..] => (1, 0),
+            [] => return None,
+        };
+        rest = &rest[length..];
+        Some(unit)
+    });
+    has_escapes && char::decode_utf16(units).any(|letter| letter.is_err())
 }
 
 pub(crate) fn needs_envelopes(settings: &Settings) -> bool {
@@ -147,6 +166,7 @@ impl Local for JsonConverter {
 
     fn decode(&mut self, bytes: Option<&Bytes>, found: &mut Distortions) -> Result<Data, DataError> {
         let Some(bytes) = bytes else { return Ok(Data::default()) };
+        found.add_if(has_half_pair(bytes), Distortion::ReplacedCharacter);
         if let Some((schema, payload)) = self.split_like_last(bytes) {
             return Ok(Data::new(schema, read::value(Some(schema), &payload, self.dialect, found)?));
         }
@@ -167,6 +187,24 @@ impl Local for JsonConverter {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn half_of_a_surrogate_pair_is_a_replaced_character() {
+        let mut converter =
+            JsonConverter::new(&Settings::from([("schemas.enable", "false")]), false).unwrap();
+        for (text, is_replaced) in [
+            (r#""a\ud83db""#, true),
+            (r#""\ude00""#, true),
+            (r#"["\ud83d","\ude00"]"#, true),
+            (r#""\ud83d\uDE00 \u00fc""#, false),
+            (r#""\\ud83d""#, false),
+        ] {
+            let (mut found, mut expected) = (Distortions::default(), Distortions::default());
+            expected.add_if(is_replaced, Distortion::ReplacedCharacter);
+            converter.decode(Some(&Bytes::from(text)), &mut found).unwrap();
+            assert_eq!(found.0, expected.0, "{text}");
+        }
+    }
 
     #[test]
     fn a_record_is_read_alike_after_any_other() {
